@@ -109,7 +109,8 @@ const std::vector<Option> kOptions = {
      "reads them after their commit.",
      {.min = 4'096, .max = 16 * kGiB, .advanced = true}},
     {PIPELINE_OPTION(source.connect_timeout_ms),
-     "Timeout of an attempt to connect.",
+     "Time that one host has to accept a connection. A `connect_timeout` in the connection string "
+     "takes its place.",
      {.min = 100, .max = kHourMs, .advanced = true}},
     {PIPELINE_OPTION(source.status_interval_ms),
      "Longest time between two status messages to the server. A short wal_sender_timeout shortens "

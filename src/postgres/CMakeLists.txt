@@ -5,7 +5,7 @@ target_link_libraries(outrider_postgres PRIVATE fmt::fmt)
 set(cold checkpoints/ preflight/ catalog/ gaps/ peers/ table/
          "client/(aws_iam|conninfo|lock_watch|session_settings|sql_session|sqlstate)"
          "client/(message_schema|shutdown_watch|side_connection|snapshot_notices)"
-         "client/(connection_share|session_setup|tls_mode)"
+         "client/(connection_share|effective_conninfo|host_search|session_setup|tls_mode)"
          "replication/(consistency_wait|empty_transactions|slot_gaps|table_problems|unread_slots)"
          "replication/(replication_error|replication_sql|slot_opener|wal_only_watch)")
 list(JOIN cold "|" cold)

@@ -20,6 +20,7 @@
 #include "postgres/cleanup/other_slots.h"
 #include "postgres/client/brief_look.h"
 #include "postgres/client/conninfo.h"
+#include "postgres/client/host_search.h"
 #include "postgres/client/login_warnings.h"
 #include "postgres/client/sql_session.h"
 #include "postgres/dead_letters/dead_letter_facts.h"
@@ -190,7 +191,7 @@ Result<> Reader::source_facts(SqlSession& session) {
 
 Result<> Reader::postgres() {
   OUTRIDER_TRY(const std::string conninfo, resolve_conninfo(in_.pipeline.source.dsn));
-  OUTRIDER_TRY(const auto parameters, connection_parameters(conninfo, {}, 0));
+  OUTRIDER_TRY(const auto parameters, connection_parameters(conninfo, {}));
   in_.connection = parameters;
   for (const char* secret : {"password", "sslpassword"}) in_.connection.erase(secret);
   const auto session = SqlSession::open(conninfo, as_the_relay(in_.pipeline, false));
@@ -261,6 +262,8 @@ void Reader::standbys(const std::map<std::string, std::string>& parameters) {
 }
 
 Result<bool> Reader::read_standby(const std::string& conninfo, StandbyFacts& facts) const {
+  OUTRIDER_TRY(const auto parameters, parse_conninfo(conninfo, "source.dsn"));
+  if (HostSearch::are_all_silent(parameters)) return fail(transient("it does not answer"));
   OUTRIDER_TRY(const auto session, SqlSession::open(conninfo, as_the_relay(in_.pipeline, false)));
   OUTRIDER_TRY(const ServerFacts server, read_server(*session, kName, in_.pipeline.source.slot));
   facts.slot = server.slot;

@@ -31,7 +31,7 @@ Result<std::string> database_of(const PipelineConfig& pipeline, const ForgetFlag
     return flags.database;
   }
   OUTRIDER_TRY(const std::string conninfo, resolve_conninfo(pipeline.source.dsn));
-  OUTRIDER_TRY(const auto parameters, connection_parameters(conninfo, {}, 0));
+  OUTRIDER_TRY(const auto parameters, connection_parameters(conninfo, {}));
   for (const char* name : {"dbname", "user"}) {
     const auto at = parameters.find(name);
     if (at != parameters.end() && !at->second.empty()) {

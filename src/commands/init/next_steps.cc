@@ -215,7 +215,7 @@ std::string next_steps_text(const std::vector<InitTarget>& targets, const InitFl
 std::string source_user(const PipelineConfig& pipeline) {
   // An administrator may lack the relay's password.
   const SecretText& dsn = pipeline.source.dsn;
-  const auto parameters = connection_parameters(resolve_conninfo(dsn).value_or(dsn.raw), {}, 0);
+  const auto parameters = connection_parameters(resolve_conninfo(dsn).value_or(dsn.raw), {});
   if (!parameters || !parameters->contains("user")) return {};
   const std::string& user = parameters->at("user");
   return user.find("${") == std::string::npos ? user : std::string();

@@ -46,8 +46,11 @@ class PipelineRepair {
   Result<ExitCode> run() {
     fmt::print("pipeline {}, slot \"{}\"\n", config_.name, config_.source.slot);
     OUTRIDER_TRY(session_, open_dsn(config_.source.dsn, {.application_name = kRepairName}));
-    OUTRIDER_TRY(await_repair_lock(*session_, config_.source.slot, flags_.apply, activity_,
-                                   kFreeSlotPatience));
+    if (session_->pooled()) {
+      OUTRIDER_TRY(lock_, open_dsn(config_.source.dsn, {.application_name = kRepairName}));
+    }
+    OUTRIDER_TRY(await_repair_lock(lock_ ? *lock_ : *session_, config_.source.slot, flags_.apply,
+                                   activity_, kFreeSlotPatience));
     OUTRIDER_TRY(const bool is_held, await_holder());
     return is_held ? with_running_relay() : with_own_relay();
   }
@@ -414,6 +417,7 @@ class PipelineRepair {
   Log& log_;
   RunningRelay running_;
   std::unique_ptr<SqlSession> session_;
+  std::unique_ptr<SqlSession> lock_;  ///< Holds the repair's lock behind a pooler.
   SlotIdentity here_;
   Damage damage_;
   Departures departures_;

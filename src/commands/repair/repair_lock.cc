@@ -39,9 +39,12 @@ Error other_repair_error(const std::string& slot, const QueryResult& holder) {
 Result<> await_repair_lock(SqlSession& session, const std::string& slot, bool keeps,
                            verify::Activity& activity, std::chrono::seconds patience) {
   const std::string key = fmt::format("pg_catalog.hashtext({})", quote_literal(slot));
+  if (keeps && session.pooled()) {
+    OUTRIDER_TRY(session.query("BEGIN ISOLATION LEVEL READ COMMITTED"));
+  }
   const std::string take =
       fmt::format("SELECT pg_catalog.pg_try_advisory_{}lock({}, {}) AS is_free",
-                  keeps ? "" : "xact_", kRepairLockClass, key);
+                  keeps && !session.pooled() ? "" : "xact_", kRepairLockClass, key);
   for (const MonoTime end = activity.now().mono + patience;;) {
     OUTRIDER_TRY(const QueryResult taken, session.query(take));
     if (taken.is_true(0, "is_free")) return {};

@@ -12,7 +12,8 @@
 
 namespace outrider {
 
-/// Waits for `patience` if another repair holds the lock. Takes it only if `keeps`.
+/// Waits for `patience` if another repair holds the lock. Takes it only if `keeps`. A pooled
+/// session then stays in the transaction that holds the lock, and is of no other use.
 Result<> await_repair_lock(SqlSession& session, const std::string& slot, bool keeps,
                            verify::Activity& activity, std::chrono::seconds patience);
 

@@ -268,7 +268,7 @@ std::vector<Column> parse_columns(std::string_view json) {
   return columns;
 }
 
-std::string catalog_statement(const CatalogQuestion& question) {
+std::string catalog_statement(const CatalogQuestion& question, std::string_view after_commit) {
   using fmt::arg;
   const std::optional<CatalogCheckpoint>& last = question.checkpoint;
   const bool since_15 = question.version_num >= 150000;  // It has filters, lists and schemas.
@@ -296,9 +296,10 @@ std::string catalog_statement(const CatalogQuestion& question) {
                  : fmt::format(kHistory, slot, publication,
                                quote_literal(last ? last->bookmark : from));
   const std::string resume = fmt::format(
-      "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL synchronous_commit = off; DO {}; COMMIT; ",
+      "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL synchronous_commit = off; DO {}; COMMIT; {}",
       quote_literal("BEGIN PERFORM outrider_ddl.resume(" + slot +
-                    "); EXCEPTION WHEN OTHERS OR query_canceled THEN NULL; END"));
+                    "); EXCEPTION WHEN OTHERS OR query_canceled THEN NULL; END"),
+      after_commit);
   return fmt::format(
       kLook, arg("resume", reads_log && question.resume_log ? resume : ""), arg("slot", slot),
       arg("position", position_sql(question, "s")), arg("asks_for_slot", question.asks_for_slot),
@@ -313,7 +314,9 @@ std::string catalog_statement(const CatalogQuestion& question) {
       arg("moved_by", tied_by("pg_class", "c.oid", "refclassid = 'pg_namespace'::regclass")));
 }
 
-std::string catalog_probe(const CatalogQuestion& question) { return position_sql(question, "$1"); }
+std::string catalog_probe(const CatalogQuestion& question) {
+  return position_sql(question, "since");
+}
 
 CatalogFacts take_probe(const QueryResult& rows) {
   CatalogFacts facts;

@@ -139,11 +139,12 @@ inline constexpr char kAttachedEmptyComment[] = "created by outrider";
 /// Parses CatalogTable::columns.
 std::vector<Column> parse_columns(std::string_view json);
 
-std::string catalog_statement(const CatalogQuestion& question);
+/// `after_commit` has the statements that begin each further transaction within the text.
+std::string catalog_statement(const CatalogQuestion& question, std::string_view after_commit = {});
 CatalogFacts take_catalog(const QueryResult& rows);
 
-/// A cheaper statement for `lsn`, `oldest_xid`, `snapshot` and `digest`, to be prepared. Its
-/// parameter is the snapshot of the last look, or of a probe that found the same digest.
+/// A cheaper statement for `lsn`, `oldest_xid`, `snapshot` and `digest`. It refers to an outer
+/// column `since`: the snapshot of the last look, or of a probe that found the same digest.
 std::string catalog_probe(const CatalogQuestion& question);
 /// Fills these four fields, and `time_ms`.
 CatalogFacts take_probe(const QueryResult& rows);

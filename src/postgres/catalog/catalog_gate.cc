@@ -50,11 +50,16 @@ std::optional<MonoTime> CatalogGate::deadline() const {
   return check_.wanted ? std::optional(asked_ + long_pause_) : std::nullopt;
 }
 
-std::string CatalogGate::ask(const std::string& probe, MonoTime now) {
+std::string CatalogGate::ask(const std::string& probe, MonoTime now, bool is_pooled) {
   asked_ = now;
+  const auto since = [&probe](const std::string& snapshot) {
+    return "SELECT probe.* FROM (SELECT " + snapshot + "::pg_snapshot AS since) seen, LATERAL (" +
+           probe + ") probe";
+  };
+  if (is_pooled) return since(quote_literal(check_.snapshot));
   std::string sql = "EXECUTE outrider_probe(" + quote_literal(check_.snapshot) + ")";
   if (std::exchange(prepared_, probe) == probe) return sql;
-  return "DEALLOCATE ALL; PREPARE outrider_probe(pg_snapshot) AS " + probe + "; " + sql;
+  return "DEALLOCATE ALL; PREPARE outrider_probe(pg_snapshot) AS " + since("$1") + "; " + sql;
 }
 
 void CatalogGate::checked(const std::string& snapshot, const std::string& digest) {

@@ -56,8 +56,9 @@ class CatalogGate {
   /// Records that a full catalog check has started, which postpones the next query for changes.
   void looking(MonoTime now) { asked_ = now; }
   /// Returns SQL that executes `probe`, the query that detects catalog changes, and prepares it
-  /// first if necessary. Requires an earlier full catalog check.
-  std::string ask(const std::string& probe, MonoTime now);
+  /// first if necessary. Nothing is prepared in a pooler's session. Requires an earlier full
+  /// catalog check.
+  std::string ask(const std::string& probe, MonoTime now, bool is_pooled = false);
   bool is_unchanged(const std::string& digest) const {
     return has_looked() && digest == check_.digest;
   }

@@ -59,7 +59,9 @@ class CatalogWatch {
   /// False: events come as messages only, which no change of the catalogue can hide.
   bool has_tables() const { return !rule_.empty(); }
 
-  std::string statement() const { return catalog_statement(question()); }
+  std::string statement(std::string_view after_commit = {}) const {
+    return catalog_statement(question(), after_commit);
+  }
   CatalogReport take(const QueryResult& rows);
   /// For the log. Their gaps are open already.
   std::vector<TableDoubt> take_doubts() { return std::exchange(doubts_, {}); }

@@ -3,7 +3,6 @@
 #include <libpq-fe.h>
 #include <poll.h>
 #include <sys/ioctl.h>
-#include <sys/socket.h>
 
 #include <algorithm>
 #include <map>
@@ -15,6 +14,7 @@
 #include "base/text.h"
 #include "postgres/client/concurrent_ddl.h"
 #include "postgres/client/conninfo.h"
+#include "postgres/client/host_search.h"
 #include "postgres/client/lock_watch.h"
 #include "postgres/client/login_warnings.h"
 
@@ -24,6 +24,8 @@ namespace {
 using ResultPtr = std::unique_ptr<PGresult, decltype(&PQclear)>;
 
 constexpr int kTlsReadsMax = 8;
+/// The kernel may give a host up before we do, as when nobody on the local network has its address.
+constexpr std::chrono::seconds kSlowDialFailure{1};
 constexpr char kIamRefusedHint[] =
     "check that the user has the role rds_iam, the AWS identity may rds-db:connect, host and "
     "region "
@@ -64,6 +66,17 @@ std::size_t bytes_waiting(int fd) {
   return ioctl(fd, FIONREAD, &waiting) == 0 && waiting > 0 ? static_cast<std::size_t>(waiting) : 0;
 }
 
+LoginWarning server_warning(const std::string& role, const std::string& address, ServerError said) {
+  if (said.hint.empty()) {
+    said.hint =
+        "this login worked; have an administrator remove the cause, because events wait if a later "
+        "login fails";
+  }
+  return {"PostgreSQL at " + address + " warns at the login of role \"" + role +
+              "\": " + said.message,
+          said.detail, said.hint};
+}
+
 }  // namespace
 
 ServerError server_error_of(const pg_result* result) {
@@ -96,6 +109,7 @@ void Connection::close() {
   }
   state_ = State::closed;
   pinning_.reset();
+  walsender_pid_ = 0;
   pooled_ = settings_first_ = copy_both_seen_ = large_values_ = false;
   deadline_.reset();
   answer_.reset();
@@ -104,22 +118,20 @@ void Connection::close() {
 
 Result<> Connection::open(Now now) {
   OUTRIDER_CHECK(state_ == State::closed, "a connection is opened once");
-  hosts_tried_ = 0;
-  return connect_anew(now);
+  OUTRIDER_TRY(read_dsn());
+  search_ = std::make_unique<HostSearch>();
+  search_->arrange(parameters_);
+  return start_connecting(now);
 }
 
-Result<> Connection::connect_anew(Now now) {
+Result<> Connection::read_dsn() {
   fatal_notice_.reset();
   OUTRIDER_TRY(std::string dsn, options_.dsn());
-  OUTRIDER_TRY(parameters_, connection_parameters(dsn, options_, host_rotation_));
+  OUTRIDER_TRY(parameters_, connection_parameters(dsn, options_));
   OUTRIDER_TRY(iam_, take_aws_parameters(parameters_, options_.dsn_name));
-  hosts_ = 1;
-  for (const char* list : {"host", "hostaddr"}) {
-    if (const auto given = parameters_.find(list); given != parameters_.end()) {
-      hosts_ = std::max(hosts_, split_at(given->second, ',').size());
-    }
-  }
-  return start_connecting(now);
+  OUTRIDER_TRY(const auto written, written_connect_timeout(parameters_, options_.dsn_name));
+  connect_timeout_ = written ? *written : options_.connect_timeout;
+  return {};
 }
 
 Result<> Connection::start_connecting(Now now) {
@@ -156,7 +168,8 @@ Result<> Connection::start_connecting(Now now) {
     return fail(std::move(error));
   }
   state_ = State::connecting;
-  deadline_ = now.mono + options_.connect_timeout;
+  host_tried_since_ = now.mono;
+  deadline_ = now.mono + connect_timeout_;
   rewatch(false, true);
   return {};
 }
@@ -170,8 +183,8 @@ void Connection::keep_notice(void* self, const pg_result* notice) {
   } else if (field(notice, PG_DIAG_SOURCE_FUNCTION) == "LoadPublications") {  // Not translated.
     connection.publication_skipped_ = true;
   } else if (severity == "WARNING" && connection.state_ == State::connecting) {
-    LoginWarnings::report(
-        {PQuser(connection.conn_), connection.names().address, server_error_of(notice)});
+    LoginWarnings::report(server_warning(PQuser(connection.conn_), connection.names().address,
+                                         server_error_of(notice)));
   } else {
     connection.snapshot_notices_.take(field(notice, PG_DIAG_SOURCE_FUNCTION),
                                       field(notice, PG_DIAG_MESSAGE_PRIMARY),
@@ -221,28 +234,32 @@ Result<> Connection::drive(Now now) {
   return {};
 }
 
+Endpoint Connection::endpoint() const {
+  const auto text = [](const char* value) { return std::string(value == nullptr ? "" : value); };
+  return {host(), text(PQport(conn_)), text(PQhostaddr(conn_))};
+}
+
+bool Connection::waits_in_vain() const {
+  return state_ == State::connecting && conn_ != nullptr && !pinning_ &&
+         search_->is_hopeless(endpoint(), connect_timeout_);
+}
+
 Result<> Connection::drive_connecting(Now now) {
-  bool ready = watch_ == nullptr || watch_->readable() || watch_->writable();
-  if (ready) {
-    return poll_connect(now);
-  }
-  if (now.mono < *deadline_) {
-    return {};
-  }
-  if (PQstatus(conn_) == CONNECTION_STARTED) {
-    // This address does not answer. Ending its socket makes libpq go to the next one.
-    (void)shutdown(PQsocket(conn_), SHUT_RDWR);
-    deadline_ = now.mono + options_.connect_timeout;
-    return poll_connect(now);
-  }
-  ++host_rotation_;
-  // libpq's own timeout, which would go on to the next host, works only for a blocking connect.
-  if (++hosts_tried_ < hosts_) {
-    close();
-    return connect_anew(now);
-  }
-  return fail(no_answer("cannot connect to PostgreSQL: no answer from \"" + host() + "\" within " +
-                        std::to_string(options_.connect_timeout.count()) + " ms"));
+  if (waits_in_vain()) return leave_silent_host(now);
+  if (watch_ == nullptr || watch_->readable() || watch_->writable()) return poll_connect(now);
+  return now.mono < *deadline_ ? Result<>() : leave_silent_host(now);
+}
+
+// libpq's own timeout, which would go on to the next host, works only for a blocking connect.
+Result<> Connection::leave_silent_host(Now now) {
+  const Endpoint silent = endpoint();
+  if (now.mono >= *deadline_) HostSearch::note_silence(silent, connect_timeout_);
+  Error error = no_answer("cannot connect to PostgreSQL: no answer from " + silent.text() +
+                          " within " + std::to_string(connect_timeout_.count()) + " ms");
+  OUTRIDER_TRY(read_dsn());
+  if (search_->give_up(silent, parameters_)) return start_connecting(now);
+  parameters_.clear();
+  return fail(std::move(error));
 }
 
 Error Connection::no_answer(std::string message) {
@@ -253,15 +270,20 @@ Error Connection::no_answer(std::string message) {
 }
 
 Result<> Connection::poll_connect(Now now) {
-  std::string before = std::string(PQhost(conn_)) + ":" + PQport(conn_);
+  const Endpoint before = endpoint();
+  const bool was_dialling = PQstatus(conn_) == CONNECTION_STARTED;
   watch_.reset();  // libpq may close the socket and open another under the same number.
   PostgresPollingStatusType status = PQconnectPoll(conn_);
+  if (status == PGRES_POLLING_FAILED || endpoint() != before) {
+    const auto waited = now.mono - std::exchange(host_tried_since_, now.mono);
+    deadline_ = now.mono + connect_timeout_;
+    if (was_dialling && waited >= kSlowDialFailure) {
+      HostSearch::note_silence(before, std::chrono::floor<std::chrono::milliseconds>(waited));
+    }
+  }
   switch (status) {
     case PGRES_POLLING_READING:
     case PGRES_POLLING_WRITING:
-      if (before != std::string(PQhost(conn_)) + ":" + PQport(conn_)) {
-        deadline_ = now.mono + options_.connect_timeout;
-      }
       rewatch(status == PGRES_POLLING_READING, status == PGRES_POLLING_WRITING);
       return {};
     case PGRES_POLLING_OK:
@@ -283,6 +305,7 @@ Result<> Connection::on_connected(Now now) {
     return fail(lost("cannot connect to PostgreSQL"));
   }
   if (!options_.pin_settings) {
+    HostSearch::note_answer(endpoint());
     state_ = State::idle;
     deadline_.reset();
     return {};
@@ -294,10 +317,11 @@ Result<> Connection::on_connected(Now now) {
 Result<> Connection::pin_settings(Now now) {
   state_ = State::connecting;
   return begin_statement(pin_settings_sql(options_, pinning_->left_out(), backend_pid()), now,
-                         options_.connect_timeout);
+                         connect_timeout_);
 }
 
 Result<> Connection::on_pinned(Now now) {
+  HostSearch::note_answer(endpoint());
   const Answer answer = take_answer().value_or(Answer{});
   const SessionSetup::Step step = pinning_->take(answer.error.has_value());
   if (step == SessionSetup::Step::ask_again) return pin_settings(now);
@@ -314,7 +338,12 @@ Result<> Connection::on_pinned(Now now) {
     close();
     return fail(pooler_in_stream_error());
   }
+  if (options_.replication) walsender_pid_ = pinned.pid;
   return {};
+}
+
+std::string Connection::settings_after_commit() const {
+  return pooled_ ? set_local_sql(options_, missing_settings_) : std::string();
 }
 
 bool Connection::needs_local_settings() const {
@@ -442,6 +471,8 @@ Result<> Connection::drive_query(Now now) {
     watch_->clear();
   } else if (!watch_->readable()) {
     if (deadline_ && now.mono >= *deadline_) {
+      // A pooler lets its clients log in although its server is silent.
+      if (pinning_) return leave_silent_host(now);
       return fail(no_answer("PostgreSQL at \"" + host() + "\" does not answer"));
     }
     return {};
@@ -589,10 +620,14 @@ Error Connection::lost(std::string_view what) {
 }
 
 std::optional<MonoTime> Connection::deadline() const {
+  if (waits_in_vain()) return MonoTime{};
   return lock_watch_ ? earliest(lock_watch_->deadline(), deadline_) : deadline_;
 }
 
-int Connection::backend_pid() const { return conn_ == nullptr ? 0 : PQbackendPID(conn_); }
+int Connection::backend_pid() const {
+  if (walsender_pid_ != 0) return walsender_pid_;
+  return conn_ == nullptr ? 0 : PQbackendPID(conn_);
+}
 
 int Connection::server_version() const { return conn_ == nullptr ? 0 : PQserverVersion(conn_); }
 

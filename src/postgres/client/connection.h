@@ -9,7 +9,7 @@
 // FdWatch; outlived by the loop. Thread: loop; nothing blocks except name look-up inside libpq
 // (give hostaddr to avoid it). Errors of the connection close it and come from drive(); errors of a
 // statement are its answer. The dsn is fetched at each open() and never printed.
-// Limits: one address may take connect_timeout; a statement may have a deadline.
+// Limits: one address may take connect_timeout (host_search.h); a statement may have a deadline.
 #pragma once
 
 #include <chrono>
@@ -39,7 +39,9 @@ struct pg_result;
 
 namespace outrider {
 
+class HostSearch;
 class LockWatch;
+struct Endpoint;
 
 /// A statement waits for a lock, or for a transaction to end.
 struct LockWait {
@@ -56,7 +58,7 @@ struct ConnectionOptions {
   DsnProvider dsn;
   bool replication = false;  ///< A walsender that also takes SQL (replication=database).
   std::string application_name;
-  std::chrono::milliseconds connect_timeout{10'000};
+  std::chrono::milliseconds connect_timeout{10'000};  ///< Unless the dsn has its own.
   std::chrono::milliseconds dead_after{30'000};  ///< For TCP keepalives and unsent bytes.
   std::chrono::milliseconds lock_timeout{10'000};
   std::chrono::milliseconds wal_sender_timeout{0};  ///< Replication only; zero: the server's.
@@ -140,12 +142,18 @@ class SqlConnection {
 
   virtual State state() const = 0;
   virtual std::optional<MonoTime> deadline() const = 0;
+  /// The process that was named at login, which a pooler makes up. A walsender's is the real one.
   virtual int backend_pid() const = 0;
   virtual int server_version() const = 0;
   /// All that the connection string and the environment name, as HOST:PORT.
   virtual std::vector<std::string> hosts() const { return {}; }
   /// The convenient settings that this server lacks or refuses.
   virtual SettingNames missing_settings() const { return {}; }
+  /// The server's process is not the one that was named at login, so each transaction may get
+  /// another session, and nothing may be left in one. Known with pin_settings only.
+  virtual bool pooled() const { return false; }
+  /// The statements that have to follow a COMMIT within one text, to keep the settings.
+  virtual std::string settings_after_commit() const { return {}; }
 };
 
 class Connection final : public SqlConnection {
@@ -173,9 +181,9 @@ class Connection final : public SqlConnection {
   int server_version() const override;
   std::vector<std::string> hosts() const override;
   SettingNames missing_settings() const override { return missing_settings_; }
+  bool pooled() const override { return pooled_; }
+  std::string settings_after_commit() const override;
   std::string host() const;
-  /// The server's process is not the one that was named at login. Known with pin_settings only.
-  bool pooled() const { return pooled_; }
   /// How long the next statements may take before on_lock_wait is to hear why.
   void set_lock_watch_delay(std::chrono::milliseconds delay) { lock_watch_delay_ = delay; }
 
@@ -207,12 +215,15 @@ class Connection final : public SqlConnection {
   Error lost(std::string_view what);
 
  private:
-  Result<> connect_anew(Now now);
+  Result<> read_dsn();
   Result<> start_connecting(Now now);
   /// Closes the connection, and returns the error for a server that stays silent.
   Error no_answer(std::string message);
   ServerNames names() const;
+  Endpoint endpoint() const;
+  bool waits_in_vain() const;
   Result<> drive_connecting(Now now);
+  Result<> leave_silent_host(Now now);
   Result<> poll_connect(Now now);
   Result<> on_connected(Now now);
   Result<> pin_settings(Now now);
@@ -248,9 +259,10 @@ class Connection final : public SqlConnection {
   bool copy_both_seen_ = false;
   bool large_values_ = false;  ///< The statement has enlarged libpq's buffers.
   bool publication_skipped_ = false;
-  std::size_t host_rotation_ = 0;  ///< Hosts that answered nothing go to the end of the list.
-  std::size_t hosts_ = 1;
-  std::size_t hosts_tried_ = 0;  ///< Since open(), without an answer.
+  int walsender_pid_ = 0;
+  std::unique_ptr<HostSearch> search_;  ///< Since open().
+  std::chrono::milliseconds connect_timeout_{0};
+  MonoTime host_tried_since_{};
   std::optional<MonoTime> deadline_;
   Answer pending_;
   std::optional<Answer> answer_;
@@ -271,6 +283,7 @@ std::string pin_settings_sql(const ConnectionOptions& options, const SettingName
 
 struct PinnedSettings {
   bool is_pooled = false;
+  int pid = 0;
   SettingNames missing;
 };
 PinnedSettings take_pinned_settings(const ConnectionOptions& options, const QueryResult& rows);

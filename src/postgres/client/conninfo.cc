@@ -5,12 +5,14 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdint>
 #include <cstdlib>
 #include <memory>
 #include <set>
 #include <string_view>
 #include <vector>
 
+#include "base/parse_number.h"
 #include "base/private_libraries.h"
 #include "base/text.h"
 #include "postgres/client/aws_iam.h"
@@ -19,20 +21,6 @@
 
 namespace outrider {
 namespace {
-
-void rotate_list(std::string& text, std::size_t rotation) {
-  const std::vector<std::string_view> parts = split_at(text, ',');
-  std::vector<std::string> items(parts.begin(), parts.end());
-  if (items.size() < 2) {
-    return;
-  }
-  std::rotate(items.begin(), items.begin() + static_cast<std::ptrdiff_t>(rotation % items.size()),
-              items.end());
-  text.clear();
-  for (const std::string& item : items) {
-    text += (&item == &items.front() ? "" : ",") + item;
-  }
-}
 
 void add_keepalives(std::map<std::string, std::string>& values, std::chrono::milliseconds dead) {
   // Idle third, then probes over the rest: about `dead` in all.
@@ -100,10 +88,22 @@ Result<ConninfoParameters> parse_conninfo(const std::string& dsn, const std::str
   return values;
 }
 
-Result<std::map<std::string, std::string>> connection_parameters(const std::string& dsn,
-                                                                 const ConnectionOptions& options,
-                                                                 std::size_t rotation) {
+Result<std::optional<std::chrono::seconds>> written_connect_timeout(
+    const ConninfoParameters& parameters, const std::string& dsn_name) {
+  const auto written = parameters.find("connect_timeout");
+  if (written == parameters.end() || written->second.empty()) return std::nullopt;
+  const std::optional<std::int32_t> seconds = parse_number<std::int32_t>(written->second);
+  if (!seconds) {
+    return refuse_conninfo(dsn_name, {"connect_timeout is no whole number",
+                                      "give it in seconds without a unit, as connect_timeout=5"});
+  }
+  return *seconds > 0 ? std::optional(std::chrono::seconds(*seconds)) : std::nullopt;
+}
+
+Result<ConninfoParameters> connection_parameters(const std::string& dsn,
+                                                 const ConnectionOptions& options) {
   OUTRIDER_TRY(ConninfoParameters values, parse_conninfo(dsn, options.dsn_name));
+  OUTRIDER_TRY(written_connect_timeout(values, options.dsn_name));
   const TlsMode tls = tls_mode_of(values);
   OUTRIDER_TRY(check_aws_parameters(values, tls, options.dsn_name));
   if (!tls.sslmode.empty()) values["sslmode"] = tls.sslmode;
@@ -111,7 +111,6 @@ Result<std::map<std::string, std::string>> connection_parameters(const std::stri
   for (const char* list : {"host", "hostaddr", "port"}) {
     if (auto found = values.find(list); found != values.end()) {
       several = several || found->second.find(',') != std::string::npos;
-      rotate_list(found->second, rotation);
     }
   }
   add_socket_directory(values);
@@ -127,7 +126,6 @@ Result<std::map<std::string, std::string>> connection_parameters(const std::stri
     values.erase("replication");
     values.try_emplace("application_name", options.application_name);
   }
-  values.erase("connect_timeout");  // libpq leaves it to the caller of PQconnectPoll.
   return values;
 }
 

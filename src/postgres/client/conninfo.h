@@ -5,8 +5,9 @@
 // which preflight judges synchronous_standby_names. Errors never repeat a value of the dsn.
 #pragma once
 
-#include <cstddef>
+#include <chrono>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -20,11 +21,14 @@ using ConninfoParameters = std::map<std::string, std::string>;
 /// What the dsn itself says; `dsn_name` is the option that errors name.
 Result<ConninfoParameters> parse_conninfo(const std::string& dsn, const std::string& dsn_name);
 
-/// `rotation`: how far the list of hosts is turned, so that a host that hangs does not hide the
-/// next one for ever. The relay's own parameters (aws_iam.h) are among the values.
-Result<std::map<std::string, std::string>> connection_parameters(const std::string& dsn,
-                                                                 const ConnectionOptions& options,
-                                                                 std::size_t rotation);
+/// The relay's own parameters (aws_iam.h) are among the values.
+Result<ConninfoParameters> connection_parameters(const std::string& dsn,
+                                                 const ConnectionOptions& options);
+
+/// The dsn's connect_timeout, which libpq leaves to a caller that does not block. Zero and less
+/// would mean no limit, and count as none.
+Result<std::optional<std::chrono::seconds>> written_connect_timeout(
+    const ConninfoParameters& parameters, const std::string& dsn_name);
 
 /// Formats the parameters as key=value pairs, quoted where libpq needs it.
 std::string conninfo_text(const ConninfoParameters& parameters);

@@ -1,7 +1,7 @@
-// LoginWarnings passes on what a server warns of at login, such as a password that will expire.
+// LoginWarnings passes on what a login finds, such as a password that will expire or a silent host.
 //
-// Such a warning concerns the role or the database, and whichever connection is opened next gets
-// it. So one listener hears of all connections of its thread, for as long as it lives. Without a
+// Such a warning concerns the role or the server, and whichever connection is opened next gets it.
+// So one listener hears of all connections of its thread, for as long as it lives. Without a
 // listener the warnings are dropped.
 #pragma once
 
@@ -9,30 +9,17 @@
 #include <string>
 #include <utility>
 
-#include "postgres/client/sqlstate.h"
-
 namespace outrider {
 
 struct LoginWarning {
-  std::string role;
-  std::string address;  ///< host:port
-  ServerError said;
+  std::string summary;
+  std::string detail;
+  std::string remedy;
 
-  /// Lacks the server's detail, which may count down.
-  std::string headline() const {
-    return "PostgreSQL at " + address + " warns at the login of role \"" + role +
-           "\": " + said.message;
-  }
-
-  std::string message() const {
-    return said.detail.empty() ? headline() : headline() + " (" + said.detail + ")";
-  }
-
-  std::string hint() const {
-    if (!said.hint.empty()) return said.hint;
-    return "this login worked; have an administrator remove the cause, because events wait if a "
-           "later login fails";
-  }
+  /// Lacks the detail, which may count down.
+  const std::string& headline() const { return summary; }
+  std::string message() const { return detail.empty() ? summary : summary + " (" + detail + ")"; }
+  const std::string& hint() const { return remedy; }
 };
 
 class LoginWarnings {

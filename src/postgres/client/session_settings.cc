@@ -122,10 +122,10 @@ std::string pin_settings_sql(const ConnectionOptions& options, const SettingName
     return fmt::format("('{}', '{}')", setting.name, setting.value);
   };
   return fmt::format(
-      R"(SELECT v.name, p.is_own, pg_catalog.set_config(s.name, v.value, NOT p.is_own)
+      R"(SELECT v.name, p.is_own, p.pid, pg_catalog.set_config(s.name, v.value, NOT p.is_own)
 FROM (VALUES {settings}) AS v(name, value)
 JOIN pg_catalog.pg_settings s ON pg_catalog.lower(s.name) = v.name
-CROSS JOIN (SELECT pg_catalog.pg_backend_pid() {own_process} AS is_own) p
+CROSS JOIN (SELECT pid, pid {own_process} AS is_own FROM pg_catalog.pg_backend_pid() pid) p
 WHERE s.context = 'user')",
       fmt::arg("settings", join(settings_of(options, left_out), ", ", row)),
       fmt::arg("own_process", own_process));
@@ -134,6 +134,7 @@ WHERE s.context = 'user')",
 PinnedSettings take_pinned_settings(const ConnectionOptions& options, const QueryResult& rows) {
   PinnedSettings pinned;
   pinned.is_pooled = rows.rows.empty() || !rows.is_true(0, "is_own");
+  if (!pinned.is_pooled) pinned.pid = static_cast<int>(rows.number(0, "pid").value_or(0));
   pinned.missing = convenient_settings(options);
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {
     pinned.missing.erase(rows.text(row, "name"));

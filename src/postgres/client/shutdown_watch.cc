@@ -19,7 +19,7 @@ constexpr char kCannotConnectNow[] = "57P03";
 constexpr char kIsRelaySessionSql[] =
     "a.application_name IN ('outrider_control', 'outrider_dead_letters', 'outrider_checkpoints', "
     "'outrider_cleanup', 'outrider_receipts', 'outrider_reconcile', 'outrider_probe', "
-    "'outrider_polling')";
+    "'outrider_polling', 'outrider_locks')";
 
 }  // namespace
 

@@ -220,8 +220,8 @@ Error classify_server_error(std::string_view what, const ServerError& error,
 Error pooler_in_stream_error() {
   return {ErrorKind::configuration,
           "cannot read the WAL: a replication connection was answered by an ordinary session",
-          "source.dsn leads to a connection pooler, which cannot carry the WAL: for source.mode: "
-          "wal and for change-over, give it the host and port of PostgreSQL itself",
+          "source.dsn leads to a connection pooler that cannot carry the WAL: give it the host and "
+          "port of PostgreSQL itself, or use PgBouncer 1.23 or later",
           {}};
 }
 

@@ -108,14 +108,28 @@ void PeerWatch::take_tables(const QueryResult& rows) {
   }
 }
 
+bool PeerWatch::can_offer() const {
+  return !address_.empty() && link_.walsender_pid == 0 && fitness_ == Fitness::able;
+}
+
+std::string PeerWatch::pooled_locks_sql() const {
+  if (!is_pooled()) return {};
+  if (can_offer()) {
+    return fmt::format("SELECT pg_catalog.pg_advisory_xact_lock_shared({})", offer_key_sql());
+  }
+  return ownership != nullptr ? ownership->pooled_announcement() : std::string();
+}
+
 std::optional<PeerWatch::Request> PeerWatch::next_request() {
   if (auto request = ownership != nullptr ? ownership->next_request() : std::nullopt)
+    return request;
+  if (auto request = ownership != nullptr && !is_pooled() ? ownership->announce() : std::nullopt)
     return request;
   if (address_.empty()) return std::nullopt;
   if (auto statement = requests_.next_statement(link_.walsender_pid)) {
     return Request{std::move(statement->sql), std::move(statement->then)};
   }
-  const bool offers = link_.walsender_pid == 0 && fitness_ == Fitness::able;
+  const bool offers = can_offer() && !is_pooled();
   if (std::exchange(session_.offers, offers) != offers) {
     return Request{fmt::format("SELECT pg_catalog.pg_advisory_{}_shared({})",
                                offers ? "lock" : "unlock", offer_key_sql())};

@@ -31,6 +31,8 @@ class PeerWatch final : public Peers {
   /// Has its statements sent with ours, and judges a checkpoint by `owner_of` it. May stay null.
   SlotOwnership* ownership = nullptr;
   std::function<std::string(const StoredPosition&)> owner_of;
+  /// Whether the control connection's session is shared, and so must hold no lock.
+  std::function<bool()> is_pooled = [] { return false; };
 
   // The source tells what becomes of each attempt to get the slot.
 
@@ -55,6 +57,8 @@ class PeerWatch final : public Peers {
   };
   /// The statement to send now, if any. One that the server refuses is not repeated.
   std::optional<Request> next_request();
+  /// The statement for PooledLocks. It is empty if the control connection holds the locks itself.
+  std::string pooled_locks_sql() const;
 
   bool another_relay_holds() const override { return link_.is_behind_relay; }
   void check_hold() override;
@@ -110,6 +114,7 @@ class PeerWatch final : public Peers {
   void take_tables(const QueryResult& rows);
   std::optional<Request> next_as_standby();
   std::string offer_key_sql() const;
+  bool can_offer() const;
 
   const std::string slot_;
   RequestBox requests_;

@@ -101,12 +101,13 @@ std::string announced_sql(const std::string& slot) {
 }
 
 // The name's lock is taken last, so a reader that sees it has seen all the others.
-std::string announce_sql(const PipelineProfile& profile, int walsender_pid) {
+std::string announce_sql(const PipelineProfile& profile, int walsender_pid, bool for_transaction) {
   std::vector<std::string> calls;
   const auto lock = [&](std::size_t part, std::uint32_t word) {
     const std::int64_t first =
         kAnnouncedBase + kAnnouncedStep * static_cast<std::int64_t>(part) + walsender_pid;
-    calls.push_back(fmt::format("pg_catalog.pg_try_advisory_lock_shared({}, '{}')", first,
+    calls.push_back(fmt::format("pg_catalog.pg_try_advisory_{}lock_shared({}, '{}')",
+                                for_transaction ? "xact_" : "", first,
                                 static_cast<std::int32_t>(word)));
   };
   if (profile.keys.size() <= kAnnouncedKeysMax && !profile.selection.rule().has_patterns()) {
@@ -118,6 +119,8 @@ std::string announce_sql(const PipelineProfile& profile, int walsender_pid) {
 
 SlotInquiry::SlotInquiry(SourceConfig source, PipelineProfile file, const ServerFacts& facts)
     : source_(std::move(source)), profile_(std::move(file)), present_(profile_) {
+  has_slot_ = facts.slot && facts.slot->database == facts.database &&
+              facts.slot->confirmed_flush_lsn.is_valid();
   for (const OutboxFacts& table : facts.tables) {
     tables_.push_back(table.name);
     present_.add_table(quote_table_name(table.name), table.oid);

@@ -20,7 +20,7 @@
 namespace outrider {
 
 /// Announces `profile` as that of the relay to which this walsender streams.
-std::string announce_sql(const PipelineProfile& profile, int walsender_pid);
+std::string announce_sql(const PipelineProfile& profile, int walsender_pid, bool for_transaction);
 /// An expression for what the slot's holder has announced, or NULL. `slot` is an expression too.
 std::string announced_sql(const std::string& slot);
 
@@ -38,8 +38,8 @@ class SlotInquiry {
   /// The same by another record of the owner, which counts only if the slot has no row.
   Result<> verdict_by(const PipelineProfile& owner) const;
 
-  /// Whether the slot's first set-up is not finished (unfinished_setup.h).
-  bool is_setup_unfinished() const { return is_setup_unfinished_ && !has_row_; }
+  /// Whether the slot exists, and its first set-up is not finished (unfinished_setup.h).
+  bool is_setup_unfinished() const { return has_slot_ && is_setup_unfinished_ && !has_row_; }
 
   /// The file's profile, with the OIDs of its listed tables.
   const PipelineProfile& profile() const { return profile_; }
@@ -66,6 +66,7 @@ class SlotInquiry {
   PipelineProfile present_;  ///< The same, with the keys of its patterns' matches too.
   std::vector<QualifiedName> tables_;
   Step step_ = Step::probe;
+  bool has_slot_ = false;  ///< Its creation was complete before the inquiry began.
   bool has_owners_ = false;
   bool has_receipts_ = false;
   bool has_row_ = false;

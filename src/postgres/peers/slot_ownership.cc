@@ -29,14 +29,13 @@ SlotOwnership::SlotOwnership(const PipelineConfig& config, NoteSink note)
 void SlotOwnership::inquire(const ServerFacts& facts) {
   inquiry_.emplace(source_, profile_, facts);
   holder_pid_ = facts.slot ? facts.slot->active_pid : 0;
-  has_slot_ = facts.slot && facts.slot->database == facts.database &&
-              facts.slot->confirmed_flush_lsn.is_valid();
   looks_at_holder_ = 0;
 }
 
 void SlotOwnership::closed() {
   inquiry_.reset();
   differences_.clear();
+  pooled_announcement_.clear();
   walsender_pid_ = 0;
 }
 
@@ -69,8 +68,12 @@ std::optional<PeerWatch::Request> SlotOwnership::next_request() {
     };
     return PeerWatch::Request{inquiry_->record_sql(walsender_pid_), on_answer};
   }
-  if (std::exchange(is_announced_, true)) return std::nullopt;
-  return PeerWatch::Request{announce_sql(inquiry_->profile(), walsender_pid_)};
+  return std::nullopt;
+}
+
+std::optional<PeerWatch::Request> SlotOwnership::announce() {
+  if (!inquiry_ || walsender_pid_ == 0 || std::exchange(is_announced_, true)) return std::nullopt;
+  return PeerWatch::Request{announce_sql(inquiry_->profile(), walsender_pid_, false)};
 }
 
 Result<> SlotOwnership::take(const Answer& answer) {
@@ -80,12 +83,8 @@ Result<> SlotOwnership::take(const Answer& answer) {
   inquiry_->take(answer.rows);
   if (inquiry_->next_statement()) return {};
   OUTRIDER_TRY(inquiry_->verdict());
-  if (may_want_older_rows_ && has_slot_ && inquiry_->is_setup_unfinished()) {
-    return fail(transient(
-        "the set-up of replication slot \"" + source_.slot +
-            "\" is not finished, so the outbox may have rows that the slot does not see; nothing "
-            "is sent yet, and the slot keeps new events",
-        "unless it is still running, run \"outrider init --apply\" again"));
+  if (may_want_older_rows_ && inquiry_->is_setup_unfinished()) {
+    return fail(unfinished_setup_error(source_));
   }
   const std::vector<std::string> before = std::exchange(differences_, inquiry_->differences());
   if (!differences_.empty() && differences_ != before) {
@@ -106,6 +105,7 @@ void SlotOwnership::joined(int walsender_pid, std::string_view stored, WallTime 
                            WallTime now, GapBook& gaps) {
   if (!inquiry_) return;
   walsender_pid_ = walsender_pid;
+  pooled_announcement_ = announce_sql(inquiry_->profile(), walsender_pid, true);
   is_announced_ = is_recorded_ = false;
   differences_.clear();
   // A reconnect may load a checkpoint from before this tenure's first one.

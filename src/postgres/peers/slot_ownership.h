@@ -28,6 +28,10 @@ class SlotOwnership {
   void inquire(const ServerFacts& facts);
   /// The statement to send now, if any. The callback of an inquiry's last one may refuse the file.
   std::optional<PeerWatch::Request> next_request();
+  /// The statement that announces a joined stream, once for each control connection.
+  std::optional<PeerWatch::Request> announce();
+  /// The same with locks that end with the transaction. Empty unless a stream is joined.
+  const std::string& pooled_announcement() const { return pooled_announcement_; }
   /// A standby has looked at the slot, and found this walsender on it.
   void saw_holder(std::int64_t pid);
   void connection_lost() { is_announced_ = false; }
@@ -57,11 +61,11 @@ class SlotOwnership {
   std::optional<SlotInquiry> inquiry_;
   std::vector<std::string> differences_;
   std::string text_;
+  std::string pooled_announcement_;
   Trouble refusal_;
   std::int64_t holder_pid_ = 0;
   int looks_at_holder_ = 0;
   int walsender_pid_ = 0;  ///< Zero unless a stream is joined.
-  bool has_slot_ = false;  ///< Its creation was complete before the inquiry began.
   bool is_announced_ = false;
   bool is_recorded_ = false;
 };

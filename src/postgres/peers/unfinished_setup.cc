@@ -43,4 +43,12 @@ std::string finish_setup_sql(const SourceConfig& source) {
   return "DELETE " + owners_row_sql("set-up", source);
 }
 
+Error unfinished_setup_error(const SourceConfig& source) {
+  return transient(
+      "the set-up of replication slot \"" + source.slot +
+          "\" is not finished, so the outbox may have rows that the slot does not see; nothing "
+          "is sent yet, and the slot keeps new events",
+      "unless it is still running, run \"outrider init --apply\" again");
+}
+
 }  // namespace outrider

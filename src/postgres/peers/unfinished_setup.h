@@ -8,6 +8,7 @@
 
 #include <string>
 
+#include "base/result.h"
 #include "config/config.h"
 
 namespace outrider {
@@ -23,5 +24,8 @@ std::string slot_was_read_sql(const SourceConfig& source);
 std::string unfinished_setup_sql(const SourceConfig& source);
 std::string begin_setup_sql(const SourceConfig& source);
 std::string finish_setup_sql(const SourceConfig& source);
+
+/// Why a relay waits beside a slot that exists.
+Error unfinished_setup_error(const SourceConfig& source);
 
 }  // namespace outrider

@@ -187,7 +187,7 @@ void Reconciler::begin_round() {
 Result<> Reconciler::advance(Now now) {
   if (runner_.closed()) {
     if (!round_) return {};
-    unsent_settings_ = replace_all(kJoinSettings, " LOCAL", "") + "SET row_security = off; ";
+    has_settings_ = false;
   }
   OUTRIDER_TRY(runner_.drive(now));
   if (has_passed_points()) return store_points(now);
@@ -448,7 +448,11 @@ Result<> Reconciler::send(const std::string& sql, Now now, OnRows on_rows) {
     note_failure(round_->table, std::move(error));
     return {};
   };
-  return runner_.send(std::exchange(unsent_settings_, {}) + sql, now, std::move(on_answer));
+  std::string settings = std::string(kJoinSettings) + "SET LOCAL row_security = off; ";
+  if (!runner_.connection().pooled()) {
+    settings = std::exchange(has_settings_, true) ? "" : replace_all(settings, " LOCAL", "");
+  }
+  return runner_.send(settings + sql, now, std::move(on_answer));
 }
 
 void Reconciler::note_failure(const std::string& table, Error error) {

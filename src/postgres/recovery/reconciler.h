@@ -118,7 +118,8 @@ class Reconciler {
   bool is_snapshot_running_ = false;
   SideConnection runner_;
   /// The settings go with a connection's first statement, whose failure closes the connection.
-  std::string unsent_settings_;
+  /// Behind a pooler they go with every statement.
+  bool has_settings_ = false;
   GapVerdicts verdicts_;
   PendingPoints points_;
   SweepDeferral deferral_{interval_};

@@ -144,14 +144,16 @@ Result<> StreamWatch::probe(bool periodic, Now now) {
     }
     return Result<>();
   };
-  return submit(gate_.ask(catalog_.probe(), now.mono), now, on_answer);
+  const bool is_pooled = control_.connection().pooled();
+  return submit(gate_.ask(catalog_.probe(), now.mono, is_pooled), now, on_answer);
 }
 
 Result<> StreamWatch::look(Now now) {
   stream_.must_look = false;
   gate_.looking(now.mono);
   const auto on_answer = [this](const Answer& answer, Now at) { return on_catalog(answer, at); };
-  return submit(catalog_.statement(), now, on_answer, kLookTimeout);
+  const std::string sql = catalog_.statement(control_.connection().settings_after_commit());
+  return submit(sql, now, on_answer, kLookTimeout);
 }
 
 Result<> StreamWatch::on_state(const Answer& answer, MonoTime asked_at, Now now) {
@@ -280,8 +282,12 @@ Result<> StreamWatch::on_catalog(const Answer& answer, Now now) {
 }
 
 // The last statement must outlive its client. The server's check for a lost client may be due at
-// any moment, so it is turned off a statement earlier.
+// any moment, so it is turned off a statement earlier. That would stay in a pooler's session.
 Result<> StreamWatch::leave(Error error, Now now) {
+  if (control_.connection().pooled()) {
+    release_waiting_commits(now);
+    return fail(std::move(error));
+  }
   return submit(
       "SELECT pg_catalog.set_config(name, '0', false) FROM pg_catalog.pg_settings "
       "WHERE name = 'client_connection_check_interval'",

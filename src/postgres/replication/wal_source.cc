@@ -75,6 +75,7 @@ WalSource::WalSource(EventLoop& loop, WalSettings settings, const DsnProvider& d
       claim_(libpq_connector(loop, SideConnection::options_for(SideConnection::Purpose::claim,
                                                                settings_.source, dsn)),
              settings_.source.slot, settings_.note),
+      pooled_locks_(loop, settings_.source, dsn, settings_.note),
       shutdown_(loop, settings_.source, dsn, settings_.note),
       unread_(loop, settings_, dsn),
       catalog_(settings_.source, settings_.outbox),
@@ -86,6 +87,7 @@ WalSource::WalSource(EventLoop& loop, WalSettings settings, const DsnProvider& d
              settings_.route.sink) {
   slot_watch_.wal_only = &wal_only_;
   slot_watch_.peers = &peers_;
+  peers_.is_pooled = [this] { return control_.connection().pooled(); };
   slot_watch_.shutdown = &shutdown_;
   slot_watch_.share = &share_;
   watch_.near_matches = &near_matches_;
@@ -156,6 +158,7 @@ void WalSource::disconnect() {
     replication_.close();
   }
   control_.close();
+  pooled_locks_.release();
   watch_.end();
   unread_.rest();
   slot_gaps_.stream_ended();
@@ -240,6 +243,7 @@ Result<> WalSource::drive(Now now) {
   if (peers_.has_lost_slot()) {
     return close_with(transient("the stream lost the slot while the checkpoint was read"), now);
   }
+  pooled_locks_.hold(peers_.pooled_locks_sql(), now);
   return {};
 }
 
@@ -513,7 +517,8 @@ std::optional<MonoTime> WalSource::deadline() const {
   if (lingers_until_) {
     return claim_.pending() ? earliest(claim_.deadline(), lingers_until_) : MonoTime{};
   }
-  const std::optional<MonoTime> others = earliest(claim_.deadline(), shutdown_.deadline());
+  const std::optional<MonoTime> others =
+      earliest(earliest(claim_.deadline(), shutdown_.deadline()), pooled_locks_.deadline());
   if (stream_) {
     return earliest(earliest(stream_->deadline(), unread_.deadline()), others);
   }

@@ -23,6 +23,7 @@
 #include "postgres/client/notes.h"
 #include "postgres/client/sql_runner.h"
 #include "postgres/gaps/gap_book.h"
+#include "postgres/peers/pooled_locks.h"
 #include "postgres/peers/slot_ownership.h"
 #include "postgres/replication/consistency_wait.h"
 #include "postgres/replication/replication_stream.h"
@@ -228,10 +229,10 @@ class WalSource final : public SlotSource {
   int count_repeats(const std::string& code);
 
   WalSettings settings_;
-  // The connections outlive an attempt, since they remember which hosts did not answer.
   SqlRunner control_;
   ReplicationStream replication_;
   SlotClaim claim_;
+  PooledLocks pooled_locks_;
   ShutdownWatch shutdown_;
   ConnectionShare share_{settings_.note};
   UnreadSlotWatch unread_;

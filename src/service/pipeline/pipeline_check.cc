@@ -74,7 +74,7 @@ class PipelineChecker {
     if (conninfo) {
       ConnectionOptions options;
       options.dsn_name = name;
-      add(connection_parameters(*conninfo, options, 0));
+      add(connection_parameters(*conninfo, options));
     }
   }
 

@@ -4,7 +4,6 @@ import contextlib
 import signal
 import subprocess
 
-import psycopg2
 import pytest
 
 from support.cleanup import wait_until
@@ -12,24 +11,15 @@ from support.debezium.take_over import TakeOver
 from support.rigs import control
 from support.rigs.neighbours import outrider
 from support.rigs.polled import PolledRig
+from support.rigs.pools import Pool
 from support.rigs.relay import EXIT_FATAL, binary, environment
 from support.servers.elasticmq import SqsDestination
-from support.servers.pgbouncer import POOL_SIZE, PgBouncer
+from support.servers.pgbouncer import PgBouncer
 
 pytestmark = pytest.mark.default_timers
 
 # Older PgBouncers refuse the replication connection that check 14 opens.
 APPLY = ("--apply", "--ignore-check", "14")
-SESSION_STATE = """
-SELECT name || ' = ' || setting FROM pg_settings
-  WHERE name NOT LIKE 'plpgsql.%' AND name <> 'effective_wal_level'
-UNION SELECT 'prepared ' || name FROM pg_prepared_statements
-UNION SELECT 'cursor ' || name FROM pg_cursors
-UNION SELECT 'listens to ' || pg_listening_channels()
-UNION SELECT 'advisory lock' FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid()
-UNION SELECT 'temporary ' || relname FROM pg_class WHERE relnamespace = pg_my_temp_schema()
-UNION SELECT 'temporary slot' FROM pg_replication_slots WHERE active_pid = pg_backend_pid()
-UNION SELECT 'role ' || current_user"""
 
 # Notes the settings under which a row is written, or DDL runs.
 WITNESS = """
@@ -41,32 +31,6 @@ CREATE FUNCTION public.on_row() RETURNS trigger LANGUAGE plpgsql
   AS $$ BEGIN PERFORM public.note(); RETURN NEW; END $$;
 CREATE FUNCTION public.on_ddl() RETURNS event_trigger LANGUAGE plpgsql
   AS $$ BEGIN PERFORM public.note(); END $$"""
-
-
-class Pool:
-    """The pool of one database, whose settings differ from those that Outrider wants."""
-
-    def __init__(self, cluster, pooler, dbname):
-        for setting in ("statement_timeout = '5min'", "synchronous_commit = off"):
-            cluster.query(f"ALTER DATABASE {dbname} SET {setting}")
-        self.dsn = cluster.dsn(dbname).replace(f"port={cluster.port}", f"port={pooler.port}")
-        self._before = self._state()
-
-    def _state(self):
-        """Open transactions hold every session of the pool at once."""
-        state = set()
-        with contextlib.ExitStack() as stack:
-            for _ in range(POOL_SIZE):
-                connection = psycopg2.connect(self.dsn, application_name="shop")
-                stack.callback(connection.close)
-                stack.callback(connection.rollback)
-                cursor = connection.cursor()
-                cursor.execute(SESSION_STATE)
-                state |= {line for (line,) in cursor.fetchall()}
-        return state
-
-    def check(self, after):
-        assert self._state() - self._before == set(), f"left in a pooled session by {after}"
 
 
 @pytest.fixture

@@ -14,6 +14,7 @@ _DOWNLOADS = {
     "nginx": "servers.nginx:fetch",
     "otlp": "servers.span_collector:fetch",
     "patroni": "servers.patroni:fetch",
+    "pgbouncer": "servers.pgbouncer:fetch",
     "postgres": "servers.postgres_majors:fetch",
     "promtool": "downloads.promtool:fetch",
     "rabbitmq": "downloads.rabbitmq_package:fetch",

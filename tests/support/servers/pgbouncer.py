@@ -7,6 +7,8 @@ import subprocess
 import psycopg2
 
 from support import cleanup
+from support.downloads.fetch import fetched
+from support.downloads.newer_debian import unpack
 from support.process import start_server
 from support.servers.postgres_cluster import unprivileged_user
 
@@ -27,13 +29,23 @@ max_client_conn = 100
 """
 
 
+def fetch():
+    """The path of a PgBouncer that passes replication on: the installed one, or Debian 13's."""
+    if PgBouncer.version() >= (1, 23):
+        return _PROGRAM
+    folder = fetched("pgbouncer", "trixie",
+                     lambda to: unpack(to, ["trixie"], ["pgbouncer"], "usr/sbin"))
+    return str(folder / "bin/pgbouncer")
+
+
 class PgBouncer:
     """Owns the process; few server connections are shared by all clients.
 
     Every client becomes the superuser, unless `roles` are named: then each keeps its own role.
+    With `streams` it is a version that carries the WAL.
     """
 
-    def __init__(self, cluster, roles=(), settings=""):
+    def __init__(self, cluster, roles=(), settings="", streams=False, size=POOL_SIZE):
         self.port = cleanup.free_port()
         self._directory = cleanup.temporary_directory("outrider-pgbouncer-")
         path = os.path.join(self._directory, "pgbouncer.ini")
@@ -43,7 +55,7 @@ class PgBouncer:
             out.writelines(f'"{role}" ""\n' for role in (cluster.superuser, *roles))
         os.chmod(auth_file, 0o644)
         with open(path, "w", encoding="utf-8") as out:
-            config = _CONFIG.format(server=cluster.port, port=self.port, size=POOL_SIZE,
+            config = _CONFIG.format(server=cluster.port, port=self.port, size=size,
                                     auth_type="trust" if roles else "any", auth_file=auth_file)
             out.write(config if roles else config.replace("* = ", f"* = user={cluster.superuser} "))
             out.write(f"{settings}\n")
@@ -51,7 +63,7 @@ class PgBouncer:
                 out.write(f"user = {user.pw_name}\n")
         os.chmod(self._directory, 0o755)
         os.chmod(path, 0o644)
-        self._process = start_server([_PROGRAM, "-q", path])
+        self._process = start_server([fetch() if streams else _PROGRAM, "-q", path])
         self._cancel = cleanup.at_exit(self._destroy)
         cleanup.wait_until(lambda: self._answers(cluster), 10, "PgBouncer to answer")
 

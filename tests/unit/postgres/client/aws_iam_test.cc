@@ -30,8 +30,8 @@ TEST(AwsIam, AParameterChangesNothingElseThatLibpqReads) {
   for (int round = 0; round < 20'000; ++round) {
     std::string dsn = "dbname=";
     for (auto count = random() % 8; count > 0; --count) dsn += pieces[random() % pieces.size()];
-    const auto plain = connection_parameters(dsn, {}, 0);
-    auto with_own = connection_parameters("aws_iam=off " + dsn, {}, 0);
+    const auto plain = connection_parameters(dsn, {});
+    auto with_own = connection_parameters("aws_iam=off " + dsn, {});
     ASSERT_EQ(plain.has_value(), with_own.has_value()) << dsn;
     if (!plain) continue;
     ++accepted;
@@ -42,7 +42,7 @@ TEST(AwsIam, AParameterChangesNothingElseThatLibpqReads) {
 }
 
 std::string iam_refusal_of(const std::string& dsn) {
-  const auto values = connection_parameters(dsn, {}, 0);
+  const auto values = connection_parameters(dsn, {});
   return values ? "" : values.error().message;
 }
 
@@ -59,7 +59,7 @@ TEST(AwsIam, SettingsThatCannotWorkAreRefused) {
     EXPECT_THAT(iam_refusal_of(verified), HasSubstr("built without aws-c-auth"));
     return;
   }
-  EXPECT_EQ(connection_parameters(verified, {}, 0)->at("sslmode"), "verify-ca");
+  EXPECT_EQ(connection_parameters(verified, {})->at("sslmode"), "verify-ca");
   EXPECT_EQ(iam_refusal_of("host=h user=u aws_iam=on sslmode=require"), "");
 }
 

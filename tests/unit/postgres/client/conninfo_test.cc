@@ -14,7 +14,7 @@ ConnectionOptions options(bool replication) {
 }
 
 TEST(Conninfo, AddsWhatTheRelayNeeds) {
-  auto values = *connection_parameters("host=h dbname=d", options(true), 0);
+  auto values = *connection_parameters("host=h dbname=d", options(true));
   EXPECT_EQ(values["replication"], "database");
   EXPECT_EQ(values["client_encoding"], "UTF8");
   EXPECT_EQ(values["application_name"], "outrider_slot");
@@ -27,7 +27,7 @@ TEST(Conninfo, TheOperatorsValuesWin) {
   auto values = *connection_parameters(
       "postgresql://u@h/d?tcp_user_timeout=5&keepalives=0&application_name=mine"
       "&client_encoding=LATIN1&replication=true",
-      options(false), 0);
+      options(false));
   EXPECT_EQ(values["tcp_user_timeout"], "5");
   EXPECT_EQ(values["keepalives"], "0");
   EXPECT_EQ(values["application_name"], "mine");
@@ -36,21 +36,22 @@ TEST(Conninfo, TheOperatorsValuesWin) {
 }
 
 TEST(Conninfo, TheWalsenderKeepsTheNameThatPreflightJudges) {
-  auto values = *connection_parameters("host=h application_name=mine", options(true), 0);
+  auto values = *connection_parameters("host=h application_name=mine", options(true));
   EXPECT_EQ(values["application_name"], "outrider_slot");
 }
 
-TEST(Conninfo, TurnsTheListOfHostsTogetherWithItsPorts) {
-  auto values = *connection_parameters("host=a,b,c port=1,2,3", options(false), 1);
-  EXPECT_EQ(values["host"], "b,c,a");
-  EXPECT_EQ(values["port"], "2,3,1");
-  values = *connection_parameters("host=a,b port=1", options(false), 3);
-  EXPECT_EQ(values["host"], "b,a");
-  EXPECT_EQ(values["port"], "1");
+TEST(Conninfo, ReadsTheConnectTimeoutInSeconds) {
+  const auto timeout = [](const char* value) {
+    return written_connect_timeout({{"connect_timeout", value}}, "source.dsn").value();
+  };
+  EXPECT_EQ(timeout("3"), std::chrono::seconds(3));
+  for (const char* none : {"", "0", "-1"}) EXPECT_FALSE(timeout(none)) << none;
+  EXPECT_EQ(connection_parameters("host=h connect_timeout=3s", {}).error().kind,
+            ErrorKind::configuration);
 }
 
 TEST(Conninfo, NeverRepeatsAPieceOfTheDsn) {
-  auto values = connection_parameters("host=h password=top secret", options(false), 0);
+  auto values = connection_parameters("host=h password=top secret", options(false));
   ASSERT_FALSE(values);
   EXPECT_EQ(values.error().kind, ErrorKind::configuration);
   EXPECT_EQ(describe(values.error()).find("secret"), std::string::npos);
@@ -60,19 +61,19 @@ TEST(Conninfo, NeverRepeatsAPieceOfTheDsn) {
 TEST(Conninfo, DurableWritesLookForAHostThatWritesWhereThereAreSeveral) {
   ConnectionOptions durable = options(false);
   durable.durable_writes = true;
-  auto values = *connection_parameters("host=a,b", durable, 0);
+  auto values = *connection_parameters("host=a,b", durable);
   EXPECT_EQ(values["target_session_attrs"], "read-write");
-  values = *connection_parameters("host=a,b target_session_attrs=any", durable, 0);
+  values = *connection_parameters("host=a,b target_session_attrs=any", durable);
   EXPECT_EQ(values["target_session_attrs"], "any");
-  EXPECT_EQ(connection_parameters("host=a", durable, 0)->count("target_session_attrs"), 0U);
-  EXPECT_EQ(connection_parameters("host=a,b", options(false), 0)->count("target_session_attrs"),
+  EXPECT_EQ(connection_parameters("host=a", durable)->count("target_session_attrs"), 0U);
+  EXPECT_EQ(connection_parameters("host=a,b", options(false))->count("target_session_attrs"),
             0U);
 }
 
 TEST(Conninfo, NamesTheOptionThatHoldsTheDsn) {
   ConnectionOptions other = options(false);
   other.dsn_name = "dead_letters.dsn";
-  EXPECT_NE(connection_parameters("nonsense", other, 0).error().message.find("dead_letters.dsn"),
+  EXPECT_NE(connection_parameters("nonsense", other).error().message.find("dead_letters.dsn"),
             std::string::npos);
 }
 
