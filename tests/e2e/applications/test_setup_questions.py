@@ -199,7 +199,10 @@ def test_a_relay_waits_until_the_set_up_is_finished(owner, starter, consumer):
     owner.is_held_at_the_slot(CANCEL_SLOT)
     starter.sql(MAKE_SLOT, starter.name)
     with owner.waiting_relay():
+        assert starter.doctor(150)["verdict"] == "fail"
+        assert "is not finished" in starter.doctor(150)["found"]
         owner.init("--apply")
+        assert starter.doctor(150)["verdict"] == "pass"
         starter.sql(FIRST_ROW)
         assert [record.value for record in consumer.read_until(starter.name, 1)] == [b"1"]
 

@@ -11,6 +11,7 @@
 #include "postgres/client/sql_text.h"
 #include "postgres/peers/relay_tables.h"
 #include "postgres/peers/slot_inquiry.h"
+#include "postgres/peers/unfinished_setup.h"
 #include "postgres/polling/table_ownership.h"
 #include "postgres/preflight/outbox_tables.h"
 
@@ -57,7 +58,8 @@ Result<OwnerFindings> examine_owner(SqlSession& session, const PipelineConfig& p
   }
   const Result<> judged = inquiry.verdict();
   return OwnerFindings{judged ? Trouble() : judged.error(), inquiry.can_record(),
-                       inquiry.differences()};
+                       inquiry.differences(),
+                       may_want_older_rows(pipeline) && inquiry.is_setup_unfinished()};
 }
 
 Result<> check_may_give_up_slot(SqlSession& session, const PipelineConfig& pipeline,

@@ -19,6 +19,7 @@ struct OwnerFindings {
   bool is_kept = false;  ///< The role has a place for the owner.
   /// The aspects in which the file differs from that of the relay that holds the slot.
   std::vector<std::string> differences;
+  bool awaits_setup = false;  ///< A relay would wait for `init` to finish the first set-up.
 };
 
 /// Without `is_whole` only the pipeline's tables are judged, because the rest is mere defaults.
