@@ -56,9 +56,13 @@ Outcome synced_copy(const StandbyFacts& standby, const DoctorInput& in) {
     return missing;
   }
   if (!standby.slot->synced) {
+    const bool may_go = in.server.platform == Platform::patroni && standby.slot->failover;
     return failed(copy + " is a slot of its own and no copy of the primary's",
-                  "if nothing reads it on the standby (the primary's slot keeps this pipeline's "
-                  "events), drop it there: " +
+                  std::string(may_go ? "Patroni 5 and later drop it by themselves, so run outrider "
+                                       "doctor again in a minute; otherwise, "
+                                     : "") +
+                      "if nothing reads it on the standby (the primary's slot keeps this "
+                      "pipeline's events), drop it there: " +
                       drop);
   }
   if (standby.slot->temporary) {
@@ -168,7 +172,8 @@ Outcome check_patroni(const DoctorInput& in) {
   if (in.server.platform != Platform::patroni) return skipped("Patroni does not run this server");
   if (in.server.slot ? in.server.slot->failover : in.pipeline.source.failover_slot) {
     return passed(
-        "Patroni 4.1 leaves a failover slot alone (check 34); do not list it under slots:");
+        "Patroni keeps a failover slot from 4.1 on, and from 5 on also drops the stale one of a "
+        "former primary (check 34); do not list it under slots:");
   }
   if (!in.server.slot) {
     return {Verdict::warn, "Patroni drops " + in.slot_name() + " unless it is listed under slots:",

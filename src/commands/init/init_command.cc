@@ -297,8 +297,9 @@ std::string patroni_advice(const char* prefix, const PipelineConfig& pipeline,
   if (facts.platform != Platform::patroni || source.mode == SourceMode::polling) return {};
   std::vector<std::string> lines;
   if (source.failover_slot || (facts.slot && facts.slot->failover)) {
-    lines = {"Patroni runs this server. From 4.1 on it leaves a failover slot alone: do not list",
-             "the slot under slots:, and let PostgreSQL copy it to the standbys:",
+    lines = {"Patroni runs this server. A failover slot needs Patroni 5 or later on every node, or",
+             "you have to drop the old slot on a former primary (doctor's check 34 says when).",
+             "Do not list the slot under slots:, and let PostgreSQL copy it to the standbys:",
              "  " + patroni_sync_slots_command(facts)};
   } else {
     lines = {"WARNING: Patroni runs this server, and drops any slot that it does not know of. As",
@@ -763,8 +764,9 @@ Result<bool> write_starter(LoadedConfig loaded, InitTarget& target, const InitFl
   }
   if (file_has_text(flags.write_config, text)) return false;
   if (session->pooled() && pipeline.source.mode == SourceMode::wal && pipeline.source.dsn.empty()) {
-    warn_from_init("--dsn seems to lead to a connection pooler, and most cannot carry the WAL",
-                   "in the new file, give source.dsn the host and port of PostgreSQL itself");
+    warn_from_init("--dsn seems to lead to a connection pooler, and not all can carry the WAL",
+                   "PgBouncer can from 1.23 on; if doctor's check 14 fails, give source.dsn in the "
+                   "new file the host and port of PostgreSQL itself");
   }
   return create_config_file(flags.write_config, text);
 }

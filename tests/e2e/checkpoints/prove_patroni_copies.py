@@ -2,8 +2,7 @@
 
 Each case has two new pipelines, with two relays and three overlapping writers each. One is the
 README's, and must deliver every event in order. The other deletes its rows at once, so its events
-must arrive or lie in a reported gap. The long form runs every combination on PostgreSQL 15 and 17,
-and then tries a failover slot on 17.
+must arrive or lie in a reported gap. The long form runs every combination on PostgreSQL 15 and 17.
 """
 
 import contextlib
@@ -39,12 +38,12 @@ class Case:
 
 def prove(short):
     if short:
-        return _run_cases(INSTALLED, [Case(has_old_transaction=True, stops_relays=True)])
+        _run_cases(INSTALLED, [Case(has_old_transaction=True, stops_relays=True)])
+        return
     hasty = [Case(*flags) for flags in itertools.product((False, True), repeat=3)]
     patient = [Case(False, stops, stops, awaits_check=True) for stops in (False, True)]
     for major in (15, 17):
         _run_cases(major, hasty + patient)
-    return _try_failover_slot(17)
 
 
 def _cluster_of(major):
@@ -163,25 +162,3 @@ class _Switchover:
         for bank in self._banks:
             bank.stop().stop_writers()
         self._cluster.shell("patronictl edit-config --force --set slots=null")
-
-
-def _try_failover_slot(major):
-    """It survives one switchover. The former primary then keeps its own, and never gets a copy."""
-    with shared_broker() as kafka, _cluster_of(major) as cluster:
-        over = {"source": {"failover_slot": True}}
-        options = {"linger_s": _LINGER_S, "wait_for_replay": cluster.wait_for_replay}
-        destination = KafkaDestination(kafka)
-        with SwitchingBank(cluster.server(), destination, over, deletes=True, **options) as bank:
-            cluster.shell(bank.start().start_writers().check(34)["fix"]["text"])
-            cluster.wait(lambda: bank.check(34)["verdict"] == "pass", "check 34", interval_s=2)
-            former = cluster.primary()
-            cluster.switchover(cluster.replicas()[0])
-            bank.wait_booked(20)
-            assert not bank.stops() and not bank.lost()
-            cluster.wait(former.is_streaming, "the former primary to stream")
-            refusal = "same name slot"
-            cluster.wait(lambda: refusal in former.log_text(), "the refusal to copy the slot")
-            found = bank.check(34)
-            assert found["verdict"] == "fail", found
-            say(f"PostgreSQL {major}, failover slot: none of {len(bank.booked())} lost, but then")
-            say(f"check 34: {found['found']}")

@@ -76,7 +76,7 @@ class EveryRequest(WebhookDestination):
 class Bank:
     """`server` has the host and port, or several, that lead to the present primary."""
 
-    def __init__(self, server, destination, *overs, wait_for_replay=lambda: None):
+    def __init__(self, server, destination, *overs, wait_for_replay=lambda: None, init_flags=()):
         self.name = f"bank_{os.getpid()}_{next(_numbers)}"
         self.server, self.destination = server, destination
         self.arrivals = []
@@ -102,7 +102,8 @@ class Bank:
             socket_in(relay)
         self.sql(f"CREATE DATABASE {self.name}", dbname="postgres")
         wait_for_replay()
-        self.run("init", "--apply", "--role", self.name, "--dsn", self.dsn())
+        as_admin = ("--role", self.name, "--dsn", self.dsn())
+        self.init_output = self.run("init", "--apply", *as_admin, *init_flags).stdout
         self.sql(_TABLES)
         wait_for_replay()
 

@@ -309,6 +309,9 @@ TEST(Doctor, UnderPatroniEveryStandbyNeedsACopyAndTheTwoKindsAreNotMixed) {
   in.standbys = {{"b"}};
   EXPECT_THAT(outcome_of(in, 34).fix.text, HasSubstr("--pg sync_replication_slots=on"));
   EXPECT_EQ(outcome_of(in, 36).fix.text, "");
+  in.standbys[0].slot = in.server.slot;
+  EXPECT_EQ(verdict_of(in, 34), Verdict::fail);
+  EXPECT_THAT(outcome_of(in, 34).fix.note, HasSubstr("Patroni 5"));
 }
 
 TEST(Doctor, OffersTheStatementOfAnAdviceByItself) {
