@@ -118,7 +118,11 @@ void KeyedSink::postpone_for_stop(std::size_t most, Now now) {
   for (const RetrySchedule::Pause& pause : run_.retries.paused_rows()) {
     if (most == 0) return;
     const QueuedMessage& queued = *pause.queued;
-    if (!waits_long(pause, now.mono) || !waits_alone(queued.message->record, queued.wait)) continue;
+    // After a slow failure, such as a timeout, one more attempt might outlast the stop.
+    const bool was_slow = queued.has_failed && now.mono - queued.taken_at >= kLongWait;
+    if (!was_slow && !waits_long(pause, now.mono)) continue;
+    if (!waits_alone(queued.message->record, queued.wait)) continue;
+    if (run_.retries.is_out(destination_of(queued))) continue;
     --most;
     postpone_paused(pause, now);
   }

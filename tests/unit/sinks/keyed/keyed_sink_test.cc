@@ -384,6 +384,10 @@ TEST_F(KeyedSinkTest, OneDeliveryAsAnOutageBeginsBlamesNothing) {
   sink().set_reading(false);
   run_for(10min);
   EXPECT_THAT(reports_, ElementsAre("4"));
+  EXPECT_FALSE(sink().trouble()) << "the key may well be waiting alone";
+  broker_.fate = [](const Message&) { return Fate::crash; };
+  ASSERT_TRUE(offer("b"));
+  run_for(1min);
   EXPECT_TRUE(sink().trouble());
 }
 
