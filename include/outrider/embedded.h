@@ -36,7 +36,8 @@ struct RelayHealth {
   /// A gap is open, or the slot is lost. New events may arrive all the same.
   bool events_may_be_missing = false;
   std::uint64_t gaps = 0;  ///< Those that are open, as far as this instance knows them.
-  /// Refused events, as last counted. Those of a dead-letter topic count only for an hour.
+  /// Refused events, as last counted. It is at least 1 if one has come since, or has gone to a
+  /// dead-letter topic within the last hour.
   std::uint64_t dead_letters = 0;
   std::uint64_t waiting_events = 0;  ///< Events that wait in the dead-letter table, not refused.
   std::chrono::milliseconds lag{0};  ///< The age of the oldest unsent event, at most.

@@ -109,7 +109,7 @@ void pull(outrider::EmbeddedRelay& relay) {
 /// While this is set, the relay's thread hangs in its next line of the log.
 std::atomic<bool> is_log_blocked = false;
 
-void log(const outrider::RelayLogEntry& entry) {
+void write_log(const outrider::RelayLogEntry& entry) {
   while (is_log_blocked) std::this_thread::sleep_for(std::chrono::milliseconds(10));
   print("level " + std::to_string(static_cast<int>(entry.level)) + ": " + std::string(entry.line));
   if (entry.message != "outrider starts") return;
@@ -127,7 +127,7 @@ outrider::EmbeddedOptions options_for(const std::string& file) {
   }
   if (const int ms = setting("OPERATION_MS"))
     options.operation_timeout = std::chrono::milliseconds(ms);
-  options.log = log;
+  options.log = write_log;
   options.on_failure = [](const outrider::PipelineStatus& failed) {
     print("on_failure: " + failed.reason);
   };
