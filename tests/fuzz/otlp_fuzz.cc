@@ -28,7 +28,7 @@ void read_as_variable(const std::string& name, const std::string& value) {
   OUTRIDER_CHECK(std::ranges::all_of(lines, is_header_text), "a header is one line of ASCII");
   OUTRIDER_CHECK(lines.size() <= split_at(value, ',').size() + 3, "an entry gives one header");
   OUTRIDER_CHECK(settings.origin.find('@') == std::string::npos, "the origin has no password");
-  OUTRIDER_CHECK(settings.batch_spans_max >= 1 && settings.request_timeout.count() >= 1,
+  OUTRIDER_CHECK(settings.batch_spans_max >= 1 && settings.batch_timeout.count() >= 1,
                  "limits are positive");
   for (const auto& attribute : settings.resource) {
     OUTRIDER_CHECK(is_utf8(attribute.first) && is_utf8(attribute.second), "attributes are UTF-8");
@@ -67,7 +67,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   for (const char* name :
        {"OTEL_EXPORTER_OTLP_ENDPOINT", "OTEL_EXPORTER_OTLP_HEADERS", "OTEL_EXPORTER_OTLP_TIMEOUT",
         "OTEL_BSP_MAX_QUEUE_SIZE", "OTEL_RESOURCE_ATTRIBUTES", "OTEL_SERVICE_NAME",
-        "OTEL_TRACES_EXPORTER"}) {
+        "OTEL_TRACES_EXPORTER", "OTEL_TRACES_SAMPLER"}) {
     outrider::read_as_variable(name, text);
   }
   outrider::read_as_event(text);

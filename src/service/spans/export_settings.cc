@@ -1,8 +1,12 @@
 #include "service/spans/export_settings.h"
 
+#include <unistd.h>
+
 #include <algorithm>
+#include <cerrno>
 #include <cstdint>
 #include <cstdlib>
+#include <cstring>
 #include <string_view>
 #include <utility>
 
@@ -26,6 +30,7 @@ constexpr std::string_view kFramingHeaders[] = {"connection",     "content-encod
                                                 "content-length", "content-type",
                                                 "expect",         "transfer-encoding"};
 constexpr std::int64_t kMillisecondsMax = 3'600'000;
+constexpr std::chrono::milliseconds kProcessorTimeout{30'000};
 constexpr std::int64_t kSpansMax = 1'000'000;
 
 using Pairs = std::vector<std::pair<std::string, std::string>>;
@@ -96,6 +101,8 @@ std::optional<Pairs> parse_pairs(std::string_view text) {
 Result<std::optional<Variable>> find_off_switch(const Variables& variables) {
   const Variable disabled = variables.named("OTEL_SDK_DISABLED");
   if (to_lower(disabled.value) == "true") return disabled;
+  const Variable sampler = variables.named("OTEL_TRACES_SAMPLER");
+  if (to_lower(sampler.value) == "always_off") return sampler;
   const Variable exporters = variables.named("OTEL_TRACES_EXPORTER");
   const std::string names = to_lower(exporters.value);
   if (names == "none") return exporters;
@@ -163,6 +170,13 @@ Result<> read_request_headers(ExportSettings& settings, const Variable& variable
   return {};
 }
 
+Result<> check_readable(const Variable& file) {
+  if (file.value.empty() || access(file.value.c_str(), R_OK) == 0) return {};
+  return fail(ErrorKind::configuration,
+              file.name + " names a file that cannot be read: " + std::strerror(errno),
+              "correct the path, or let the relay's user read the file");
+}
+
 Result<> read_tls(ExportSettings& settings, const Variables& variables) {
   const Variable certificate = variables.of_exporter("CLIENT_CERTIFICATE");
   const Variable key = variables.of_exporter("CLIENT_KEY");
@@ -170,9 +184,38 @@ Result<> read_tls(ExportSettings& settings, const Variables& variables) {
     return fail(ErrorKind::configuration, key.name + " is set, but no certificate for that key",
                 "set " + certificate.name + " too");
   }
-  settings.tls = {trusted_authorities(variables.of_exporter("CERTIFICATE").value),
-                  certificate.value, key.value};
+  const Variable authority = variables.of_exporter("CERTIFICATE");
+  if (to_lower(settings.url).starts_with("https:")) {
+    for (const Variable& file : {authority, certificate, key}) OUTRIDER_TRY(check_readable(file));
+  }
+  settings.tls = {trusted_authorities(authority.value), certificate.value, key.value};
   return {};
+}
+
+double read_ratio(Variables& variables) {
+  const Variable argument = variables.named("OTEL_TRACES_SAMPLER_ARG");
+  const double ratio =
+      argument.value.empty() ? 1 : parse_number<double>(argument.value).value_or(-1);
+  if (ratio >= 0 && ratio <= 1) return ratio;
+  variables.warn(argument, "is not a number from 0 to 1, so 1 is used");
+  return 1;
+}
+
+void read_sampler(ExportSettings& settings, Variables& variables) {
+  constexpr std::string_view kParentBased = "parentbased_";
+  const Variable sampler = variables.named("OTEL_TRACES_SAMPLER");
+  std::string name = to_lower(sampler.value);
+  const bool follows_parent = name.starts_with(kParentBased);
+  if (follows_parent) name.erase(0, kParentBased.size());
+  if (name == "always_off") {
+    settings.root_ratio = 0;
+  } else if (name == "traceidratio") {
+    settings.root_ratio = read_ratio(variables);
+  } else if (!sampler.value.empty() && name != "always_on") {
+    variables.warn(sampler,
+                   "names a sampler that the relay lacks, so each sampled event has a span");
+  }
+  if (!follows_parent) settings.child_ratio = settings.root_ratio;
 }
 
 ResourceAttributes read_resource(Variables& variables) {
@@ -202,8 +245,11 @@ ResourceAttributes read_resource(Variables& variables) {
 }
 
 void read_limits(ExportSettings& settings, Variables& variables) {
-  variables.read_into(settings.request_timeout, variables.of_exporter("TIMEOUT"));
-  variables.read_into(settings.batch_timeout, variables.named("OTEL_BSP_EXPORT_TIMEOUT"));
+  // Both limits are for all attempts to send a batch, and the earlier one counts.
+  std::chrono::milliseconds processor_timeout = kProcessorTimeout;
+  variables.read_into(settings.batch_timeout, variables.of_exporter("TIMEOUT"));
+  variables.read_into(processor_timeout, variables.named("OTEL_BSP_EXPORT_TIMEOUT"));
+  settings.batch_timeout = std::min(settings.batch_timeout, processor_timeout);
   variables.read_into(settings.batch_delay, variables.named("OTEL_BSP_SCHEDULE_DELAY"));
   variables.read_into(settings.batch_spans_max, variables.named("OTEL_BSP_MAX_EXPORT_BATCH_SIZE"));
   variables.read_into(settings.queue_spans_max, variables.named("OTEL_BSP_MAX_QUEUE_SIZE"));
@@ -236,6 +282,7 @@ Result<ExportChoice> choose_export(const SpansConfig& config, const ReadVariable
   OUTRIDER_TRY(read_request_headers(settings, variables.of_exporter("HEADERS")));
   OUTRIDER_TRY(read_tls(settings, variables));
   settings.resource = read_resource(variables);
+  read_sampler(settings, variables);
   read_limits(settings, variables);
   return choice;
 }

@@ -25,9 +25,11 @@ struct ExportSettings {
   std::string headers;  ///< As HttpCall::post() takes them.
   HttpTls tls;
   ResourceAttributes resource;
-  std::chrono::milliseconds request_timeout{10'000};
+  /// The share of the sampled events that get a span, and the same for those that are sent late.
+  double child_ratio = 1;
+  double root_ratio = 1;
   /// How long a batch is tried, from its first request.
-  std::chrono::milliseconds batch_timeout{30'000};
+  std::chrono::milliseconds batch_timeout{10'000};
   /// How long a span waits for its batch to fill.
   std::chrono::milliseconds batch_delay{5'000};
   // The SDKs' defaults of 512 and 2,048 are less than one turn of the loop can acknowledge.

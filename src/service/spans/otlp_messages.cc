@@ -4,6 +4,8 @@
 #include <chrono>
 #include <cstddef>
 
+#include "base/json.h"
+#include "base/parse_number.h"
 #include "base/version.h"
 #include "service/spans/protobuf_wire.h"
 
@@ -88,7 +90,7 @@ void put_span_attributes(ProtobufWriter& out, const SpanOrigin& origin, const Sp
   const auto put = [&out](std::string_view name, const auto& value) {
     put_attribute(out, OtlpSpan::kAttributes, name, value);
   };
-  put("messaging.system", origin.messaging_system);
+  put("messaging.system.name", origin.messaging_system);
   put("messaging.operation.name", "send");
   put("messaging.operation.type", "send");
   if (!span.topic.empty()) put("messaging.destination.name", span.topic);
@@ -97,7 +99,7 @@ void put_span_attributes(ProtobufWriter& out, const SpanOrigin& origin, const Sp
     put("error.type", to_string(*span.failure));
   } else if (span.place.partition >= 0 && span.place.offset >= 0) {
     put("messaging.destination.partition.id", std::to_string(span.place.partition));
-    put("messaging.kafka.offset", static_cast<std::uint64_t>(span.place.offset));
+    put("kafka.offset", static_cast<std::uint64_t>(span.place.offset));
   }
   put("outrider.pipeline", origin.pipeline);
 }
@@ -161,6 +163,13 @@ std::string make_otlp_request(const ResourceAttributes& resource, std::string_vi
 }
 
 std::uint64_t rejected_otlp_spans(std::string_view answer) {
+  // Some collectors answer in JSON, which has a 64-bit number as a string, under either spelling.
+  if (const std::optional<JsonDom> json = JsonDom::parse(answer)) {
+    const JsonDom part =
+        (*json)[json->has("partialSuccess") ? "partialSuccess" : "partial_success"];
+    const JsonDom count = part[part.has("rejectedSpans") ? "rejectedSpans" : "rejected_spans"];
+    return parse_number<std::uint64_t>(count.text()).value_or(0);
+  }
   const auto partial = find_protobuf_bytes(answer, OtlpAnswer::kPartialSuccess);
   return find_protobuf_varint(partial.value_or(""), OtlpPartialSuccess::kRejectedSpans).value_or(0);
 }

@@ -1,7 +1,9 @@
 #include "service/spans/span_exporter.h"
 
 #include <algorithm>
+#include <array>
 #include <random>
+#include <span>
 #include <utility>
 
 #include "base/net/curl_setup.h"
@@ -20,8 +22,19 @@ bool is_success(const HttpReply& reply) { return reply.status >= 200 && reply.st
 
 /// OTLP allows a retry only without an answer, and after these statuses.
 bool is_retryable(const HttpReply& reply) {
-  constexpr long kStatuses[] = {0, 429, 502, 503, 504};
+  constexpr long kStatuses[] = {0, 408, 429, 502, 503, 504};
   return std::ranges::count(kStatuses, reply.status) > 0;
+}
+
+/// The last seven bytes of a trace's id are random, so every process makes the same choice by them.
+bool is_within_ratio(const std::array<char, 16>& trace_id, double ratio) {
+  constexpr std::size_t kRandomBytes = 7;
+  constexpr std::uint64_t kValues = std::uint64_t{1} << (8 * kRandomBytes);
+  std::uint64_t random = 0;
+  for (const char byte : std::span(trace_id).last(kRandomBytes)) {
+    random = random << 8U | static_cast<unsigned char>(byte);
+  }
+  return random >= kValues - static_cast<std::uint64_t>(ratio * static_cast<double>(kValues));
 }
 
 /// An answer's body is left out, because it may repeat a header.
@@ -66,6 +79,13 @@ SpanExporter::SpanExporter(EventLoop& loop, Log& log, const Clock& clock, Export
       backoff_(kFirstPause, kLongestPause, std::random_device{}()),
       now_(clock.now()) {}
 
+void SpanExporter::add(const SpanOrigin& origin, const Span& span) {
+  if (is_within_ratio(span.own_trace_id.value_or(span.context.trace_id),
+                      span.own_trace_id ? settings_.root_ratio : settings_.child_ratio)) {
+    queue_.add(origin, span, now_.mono);
+  }
+}
+
 void SpanExporter::drive(Now now) {
   now_ = now;
   for (const HttpClient::Ended& ended : client_.drive()) on_reply(ended.number, ended.reply);
@@ -107,7 +127,7 @@ void SpanExporter::send_next() {
   }
   Request& request = next->second;
   request.in_flight = true;
-  auto call = std::make_unique<HttpCall>(settings_.url, settings_.tls, settings_.request_timeout,
+  auto call = std::make_unique<HttpCall>(settings_.url, settings_.tls, settings_.batch_timeout,
                                          kAnswerBytesMax);
   call->accept_cut_bodies();
   call->set_send_size(request.body->size());

@@ -32,8 +32,8 @@ class SpanExporter {
   /// Call start_curl() first.
   SpanExporter(EventLoop& loop, Log& log, const Clock& clock, ExportSettings settings);
 
-  /// The span counts as added at the start of the last drive().
-  void add(const SpanOrigin& origin, const Span& span) { queue_.add(origin, span, now_.mono); }
+  /// Queues the span if the sampler takes it. It counts as added at the start of the last drive().
+  void add(const SpanOrigin& origin, const Span& span);
 
   /// Call it in each turn, before the pipelines add their spans.
   void drive(Now now);

@@ -16,7 +16,7 @@ namespace {
 
 /// The conventions' name of a broker, which for all but one is that of its section.
 std::string messaging_system_of(SinkKind sink) {
-  return sink == SinkKind::sqs ? "aws_sqs" : words_of(sink).section;
+  return sink == SinkKind::sqs ? "aws.sqs" : words_of(sink).section;
 }
 
 /// Debezium's format may repeat a name, and consumers then read the last.

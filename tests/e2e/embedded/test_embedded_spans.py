@@ -21,7 +21,7 @@ def test_a_handlers_event_has_a_span_that_leaves_at_the_stop(make_site):
         assert site.relay.stop() == 0
         (span,) = collector.spans(1)
     assert (span.number, span.lineage, span.error) == (1, "child", None)
-    assert (span.attributes["messaging.system"], span.resource["service.name"]) == (
+    assert (span.attributes["messaging.system.name"], span.resource["service.name"]) == (
         "handler",
         "shop",
     )

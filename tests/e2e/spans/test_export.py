@@ -1,11 +1,12 @@
 """How spans reach the collector, and that no fault of the collector reaches an event."""
 
 import ssl
+import subprocess
 
 import pytest
 
 from support.cleanup import TIME_SCALE, wait_until
-from support.rigs.relay import EXIT_CONFIGURATION, EXIT_OK, check_config
+from support.rigs.relay import EXIT_CONFIGURATION, EXIT_OK, binary, check_config, environment
 from support.rigs.traced_rows import HEADERS, write_traced
 from support.servers.certificates import Authority
 from support.servers.login_endpoints import server_tls
@@ -72,12 +73,73 @@ def test_a_batch_is_given_up_in_time_and_later_spans_arrive(rig, collector):
     collector.script = hang_on_the_first_span
     # The later span has to arrive within this time too.
     limit_ms = str(round(3_000 * TIME_SCALE))
-    r = rig(HEADERS, **collector.relay_options(OTEL_BSP_EXPORT_TIMEOUT=limit_ms)).start()
+    limits = {"OTEL_BSP_EXPORT_TIMEOUT": limit_ms, "OTEL_EXPORTER_OTLP_TIMEOUT": AN_HOUR}
+    r = rig(HEADERS, **collector.relay_options(**limits)).start()
     write_traced(r, 1)
     reach(r, unreachable=1)
     write_traced(r, 2)
     reach(r, unreachable=1, exported=1)
     assert collector.outcomes(1) == [(2, "child", None)]
+
+
+def test_the_exporters_timeout_covers_all_attempts_together(rig, collector):
+    collector.script = lambda _request: 503
+    limits = {"OTEL_EXPORTER_OTLP_TIMEOUT": "2000", "OTEL_BSP_EXPORT_TIMEOUT": AN_HOUR}
+    r = rig(HEADERS, **collector.relay_options(**limits)).start()
+    write_traced(r, 1)
+    reach(r, unreachable=1)
+
+
+def test_a_request_timeout_of_the_collector_is_retried(rig, collector):
+    answers = iter([408, 200])
+    collector.script = lambda _request: next(answers)
+    r = rig(HEADERS, **collector.relay_options()).start()
+    write_traced(r, 1)
+    reach(r, exported=1)
+
+
+def test_spans_that_an_answer_in_json_rejects_are_counted(rig, collector):
+    bodies = [
+        b'{"partialSuccess": {"rejectedSpans": "1"}}',
+        b'\n{"partial_success": {"rejected_spans": 1}}',
+        b'{"partialSuccess": {}}',
+    ]
+    answers = iter(bodies)
+    collector.script = lambda _request: Answer(200, next(answers))
+    r = rig(HEADERS, **collector.relay_options(OTEL_BSP_MAX_EXPORT_BATCH_SIZE="1")).start()
+    r.sql(MANY, (1, 3))
+    reach(r, exported=1, rejected=2)
+
+
+def test_the_sampler_always_off_turns_spans_off(rig, collector):
+    r = rig(HEADERS, **collector.relay_options(OTEL_TRACES_SAMPLER="always_off")).start()
+    write_traced(r, 1)
+    r.wait_confirmed()
+    assert r.relay.stop() == EXIT_OK
+    assert not collector.requests and "OTEL_TRACES_SAMPLER" in r.relay.log_text()
+
+
+def test_a_ratio_samples_by_the_trace_id(rig, collector):
+    sampler = {"OTEL_TRACES_SAMPLER": "traceidratio", "OTEL_TRACES_SAMPLER_ARG": "0.25"}
+    r = rig(HEADERS, **collector.relay_options(**sampler)).start()
+    threshold = 3 << 54
+    for number in (1, threshold - 1, threshold):
+        write_traced(r, number)
+    assert [span.number for span in collector.spans(1)] == [threshold]
+
+
+def test_check_config_finds_a_missing_certificate_file(rig, collector):
+    r = rig(HEADERS, **collector.relay_options())
+    checked = subprocess.run(
+        [binary(), "check-config", "-c", r.relay.config_path],
+        env=environment() | {"OTEL_EXPORTER_OTLP_CERTIFICATE": r.relay.directory + "/missing.pem"},
+        capture_output=True,
+        text=True,
+        timeout=30,
+        check=False,
+    )
+    assert checked.returncode == EXIT_CONFIGURATION
+    assert "OTEL_EXPORTER_OTLP_CERTIFICATE names a file that cannot be read" in checked.stderr
 
 
 def test_only_what_otlp_calls_retryable_is_sent_again(rig, collector):
@@ -89,6 +151,7 @@ def test_only_what_otlp_calls_retryable_is_sent_again(rig, collector):
     )
     collector.script = lambda _request: next(answers)
     batches = {"OTEL_BSP_MAX_EXPORT_BATCH_SIZE": "3", "OTEL_BSP_SCHEDULE_DELAY": AN_HOUR}
+    batches["OTEL_EXPORTER_OTLP_TIMEOUT"] = AN_HOUR
     r = rig(HEADERS, **collector.relay_options(**batches)).start()
     r.sql(MANY, (1, 3))
     reach(r, exported=3)

@@ -47,12 +47,12 @@ def test_a_span_runs_from_the_commit_to_kafkas_acknowledgement(init_rig, collect
     assert before - 0.01 <= span.times[0] <= committed + 0.01
     assert committed < span.times[1] < time.time()
     assert span.attributes == {
-        "messaging.system": "kafka",
+        "messaging.system.name": "kafka",
         "messaging.operation.name": "send",
         "messaging.operation.type": "send",
         "messaging.destination.name": r.topic,
         "messaging.destination.partition.id": str(record.partition),
-        "messaging.kafka.offset": record.offset,
+        "kafka.offset": record.offset,
         "messaging.message.id": record.header("id").decode(),
         "outrider.pipeline": "test",
     }
@@ -94,9 +94,7 @@ def test_a_dead_letter_ends_its_span_with_the_reason(init_rig, collector, place)
         expected.append((4, "child", "too_large"))
     r.stop()
     assert collector.outcomes(len(expected)) == expected
-    assert not any(
-        span.error and "messaging.kafka.offset" in span.attributes for span in collector.spans()
-    )
+    assert not any(span.error and "kafka.offset" in span.attributes for span in collector.spans())
 
 
 def test_retries_of_a_webhooks_dead_letter_only_link(sink_rig, webhook, collector):
@@ -119,7 +117,7 @@ def test_retries_of_a_webhooks_dead_letter_only_link(sink_rig, webhook, collecto
         (1, "root", None),
     ]
     assert collector.spans()[-1].times[0] >= retried
-    assert {span.attributes["messaging.system"] for span in collector.spans()} == {"webhook"}
+    assert {span.attributes["messaging.system.name"] for span in collector.spans()} == {"webhook"}
     assert not any(b"private" in request.body for request in collector.requests)
 
 
@@ -127,8 +125,8 @@ def test_sqs_has_the_name_that_the_conventions_give_it(sink_rig, elasticmq, coll
     r = sink_rig(SqsDestination(elasticmq), over=HEADERS, **collector.relay_options()).start()
     write_traced(r, 1)
     (span,) = collector.spans(1)
-    assert (span.lineage, span.attributes["messaging.system"]) == ("child", "aws_sqs")
-    assert "messaging.kafka.offset" not in span.attributes
+    assert (span.lineage, span.attributes["messaging.system.name"]) == ("child", "aws.sqs")
+    assert "kafka.offset" not in span.attributes
 
 
 def test_rows_of_a_snapshot_or_a_republish_only_link(init_rig, collector):

@@ -26,7 +26,7 @@ ExportSettings settings_of(const Environment& environment, const std::string& en
 
 TEST(ExportSettings, ACertificateTurnsTlsOnUnlessAnEndpointIsWritten) {
   for (const char* name : {"CERTIFICATE", "TRACES_CLIENT_CERTIFICATE"}) {
-    const Environment named = {{kOtlp + name, "/a.pem"}};
+    const Environment named = {{kOtlp + name, "/dev/null"}};
     EXPECT_EQ(settings_of(named).url, "https://localhost:4318/v1/traces");
     EXPECT_EQ(settings_of(named, "http://collector/").url, "http://collector/");
   }
@@ -42,6 +42,7 @@ TEST(ExportSettings, NoVariableIsReadWhileSpansAreOff) {
 
 TEST(ExportSettings, TheEnvironmentCanSwitchSpansOffWhateverElseItSays) {
   for (Environment environment : {Environment{{"OTEL_SDK_DISABLED", "TRUE"}},
+                                  Environment{{"OTEL_TRACES_SAMPLER", "always_off"}},
                                   Environment{{"OTEL_TRACES_EXPORTER", "none"}}}) {
     const std::string name = environment.begin()->first;
     environment[kOtlp + "PROTOCOL"] = "grpc";
@@ -90,6 +91,8 @@ TEST(ExportSettings, WhatLetsNoSpanArriveIsRefusedWithoutItsValue) {
       {kOtlp + "HEADERS", "a secret=1"},
       {kOtlp + "HEADERS", "Content-Length=secret"},
       {kOtlp + "CLIENT_KEY", "secret"},
+      {kOtlp + "CERTIFICATE", "/missing/secret.pem"},
+      {kOtlp + "TRACES_CLIENT_CERTIFICATE", "/missing/secret.pem"},
       {"OTEL_TRACES_EXPORTER", "zipkin"}};
   for (const auto& [name, value] : refused) {
     const Result<ExportChoice> choice = choose({{name, value}});
@@ -104,16 +107,29 @@ TEST(ExportSettings, OtherUnusableValuesGiveAWarningAndTheDefault) {
   const Environment unusable = {{kOtlp + "TIMEOUT", "10s"},
                                 {kOtlp + "COMPRESSION", "gzip"},
                                 {"OTEL_BSP_MAX_QUEUE_SIZE", "0"},
+                                {"OTEL_TRACES_SAMPLER", "jaeger_remote"},
                                 {"OTEL_RESOURCE_ATTRIBUTES", "a=1,b=%FF"},
                                 {"OTEL_SERVICE_NAME", "\xFF"}};
   const ExportSettings usual = settings_of({});
   for (const auto& variable : unusable) {
     const ExportChoice choice = choose({variable}).value();
     EXPECT_THAT(choice.warnings, ElementsAre(HasSubstr(variable.first)));
-    EXPECT_EQ(choice.settings.value().request_timeout, usual.request_timeout);
+    EXPECT_EQ(choice.settings.value().batch_timeout, usual.batch_timeout);
     EXPECT_EQ(choice.settings.value().queue_spans_max, usual.queue_spans_max);
     EXPECT_EQ(choice.settings.value().resource, usual.resource);
   }
+}
+
+TEST(ExportSettings, ASamplerThatFollowsTheParentDecidesOnlyAboutLateSends) {
+  const auto ratios = [](const char* sampler, const char* argument) {
+    const ExportSettings settings =
+        settings_of({{"OTEL_TRACES_SAMPLER", sampler}, {"OTEL_TRACES_SAMPLER_ARG", argument}});
+    return std::pair(settings.child_ratio, settings.root_ratio);
+  };
+  EXPECT_EQ(ratios("parentbased_always_off", ""), std::pair(1.0, 0.0));
+  EXPECT_EQ(ratios("parentbased_traceidratio", "0.25"), std::pair(1.0, 0.25));
+  EXPECT_EQ(ratios("traceidratio", "0.25"), std::pair(0.25, 0.25));
+  EXPECT_EQ(ratios("traceidratio", "nan"), std::pair(1.0, 1.0));
 }
 
 TEST(ExportSettings, LimitsAndTheResourceAreRead) {
@@ -125,8 +141,8 @@ TEST(ExportSettings, LimitsAndTheResourceAreRead) {
                    {"OTEL_BSP_MAX_EXPORT_BATCH_SIZE", "5"},
                    {"OTEL_SERVICE_NAME", "shop"},
                    {"OTEL_RESOURCE_ATTRIBUTES", "service.name=other,zone=%C3%BC"}});
-  EXPECT_EQ(settings.request_timeout.count(), 1);
-  EXPECT_EQ(settings.batch_timeout.count(), 2);
+  EXPECT_EQ(settings.batch_timeout.count(), 1);
+  EXPECT_EQ(settings_of({{"OTEL_BSP_EXPORT_TIMEOUT", "2"}}).batch_timeout.count(), 2);
   EXPECT_EQ(settings.batch_delay.count(), 3);
   EXPECT_EQ(settings.queue_spans_max, 4U);
   EXPECT_EQ(settings.batch_spans_max, 4U) << "a larger batch would never fill";
