@@ -71,6 +71,8 @@ struct ImportRequest {
   std::map<std::string, std::string> environment;
   /// Every table. Without an answer only plain names can be taken.
   std::function<Result<std::vector<FoundTable>>(const TableSearch&)> find_tables;
+  /// Whether the database is known to have this slot. Asked only if the answer matters.
+  std::function<bool(const SecretText& dsn, const std::string& slot)> has_slot;
   /// For references (${env:…}) where a native option takes none.
   std::function<Result<std::string>(const SecretText&)> resolve;
   /// An array of the text's documents.

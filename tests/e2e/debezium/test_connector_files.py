@@ -159,6 +159,42 @@ def test_every_form_of_debezium_server_gives_the_same(imported):
         assert imported(content).pipeline == wanted, form
 
 
+SLOT = "DEBEZIUM_SOURCE_SLOT_NAME"
+
+
+@pytest.mark.parametrize(
+    ("lines", "slot"),
+    [
+        (f"export {SLOT}=$SHOP", "sales"),
+        (f"""export {SLOT}="$SHOP"_'a'_${{SHOP}}; echo""", "sales_a_sales"),
+        (f"SHOP=own\nexport {SLOT}=${{SHOP}}_$SHOP", "own_own"),
+        (f"PART=${{PART:-$SHOP}}\nexport {SLOT}=a_$PART", "a_sales"),
+        (f"export {SLOT}=${{{SLOT}:-usual}}", "usual"),
+        (f"export {SLOT}=${{SHOP:?is needed}}", "sales"),
+    ],
+)
+def test_a_start_script_has_its_variables_filled_in(imported, lines, slot):
+    assert imported(SERVER_FORMS["shell"] + lines, SHOP="sales")["source/slot"] == slot
+
+
+def test_a_dollar_that_nothing_expands_stays_text(imported):
+    key = "DEBEZIUM_SOURCE_PUBLICATION_NAME"
+    for content in (
+        SERVER_FORMS["shell"] + f"export {key}='a$SHOP'",
+        SERVER_FORMS["shell"] + f'export {key}="a\\$SHOP"',
+        SERVER_FORMS["env"] + f"{key}=a$SHOP",
+    ):
+        assert imported(content, SHOP="sales")["source/publication"] == "a$SHOP", content
+
+
+def test_compose_and_kubernetes_have_their_variables_filled_in(imported):
+    compose = {"services": {"debezium": {"environment": VARIABLES | {SLOT: "a_$SHOP"}}}}
+    assert imported(yaml.safe_dump(compose), SHOP="sales")["source/slot"] == "a_sales"
+    entries = {"SHOP": "sales", **VARIABLES, SLOT: "a_$(SHOP)"}
+    env = [{"name": name, "value": value} for name, value in entries.items()]
+    assert imported(yaml.safe_dump({"containers": [{"env": env}]}))["source/slot"] == "a_sales"
+
+
 def test_the_operators_resource_is_debezium_server(imported):
     config = changed(dict.fromkeys(["connector.class", "transforms", ROUTE + "type"]))
     spec = {

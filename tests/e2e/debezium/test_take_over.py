@@ -162,6 +162,9 @@ def test_a_stopped_connector_is_not_passed_over_and_its_file_runs_afterwards(for
         "transforms": "outbox",
         "transforms.outbox.type": "io.debezium.transforms.outbox.EventRouter",
         "transforms.outbox.route.topic.replacement": r.topic,
+        # The slot exists, so no snapshot is due that this statement would filter.
+        "snapshot.select.statement.overrides": "public.outbox",
+        "snapshot.select.statement.overrides.public.outbox": "SELECT * FROM outbox WHERE false",
     }
     kafka = ["--bootstrap-servers", r.kafka.bootstrap_servers]
     with Relay(connector=connector, arguments=kafka) as relay:
@@ -175,6 +178,9 @@ def test_a_stopped_connector_is_not_passed_over_and_its_file_runs_afterwards(for
         relay.start()
         r.expect(["event-unsent"])
         assert reader.published == ["event-old", "event-past"]
+    with Relay(connector=connector | {"slot.name": "absent"}, arguments=kafka) as relay:
+        assert relay.start(wait_ready=False).wait() == EXIT_CONFIGURATION
+        assert "may filter or change rows" in relay.log_text()
 
 
 def test_wal2json_reads_what_was_written_without_a_publication(rig):

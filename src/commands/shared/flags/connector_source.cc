@@ -84,6 +84,15 @@ Result<std::vector<FoundTable>> find_tables(const TableSearch& search) {
   return tables;
 }
 
+Result<bool> find_connector_slot(const SecretText& dsn, const std::string& slot) {
+  OUTRIDER_TRY(const auto session, open_dsn(dsn, {.application_name = kName}));
+  OUTRIDER_TRY(const QueryResult rows,
+               session->query("SELECT 1 FROM pg_replication_slots WHERE database = "
+                              "current_database() AND slot_name = " +
+                              quote_literal(slot)));
+  return !rows.rows.empty();
+}
+
 /// The table does not show a row's origin, so beside a clean-up or polling all rows are sent.
 /// Only the overrides of `request` can turn those on.
 void keep_replicated_rows_if_needed(ConnectorImport& made, LoadRequest request) {
@@ -125,6 +134,14 @@ ConnectorSource::ConnectorSource(const ConnectorFlags& flags) : path_(flags.path
     }
     return *found_tables_;
   };
+  import_.has_slot = [this](const SecretText& dsn, const std::string& slot) {
+    if (!has_slot_) {
+      const Result<bool> found = find_connector_slot(dsn, slot);
+      if (!found) pass_on_interruption(found.error());
+      has_slot_ = found.value_or(false);
+    }
+    return *has_slot_;
+  };
 }
 
 void ConnectorSource::do_without_dead_letter_table(LoadRequest& request) {
@@ -156,6 +173,9 @@ void ConnectorSource::copy_to(LoadRequest& request) const {
   ImportRequest copy = import_;
   copy.find_tables = [found = found_tables_](const TableSearch& search) {
     return found ? *found : find_tables(search);
+  };
+  copy.has_slot = [found = has_slot_](const SecretText& dsn, const std::string& slot) {
+    return found ? *found : find_connector_slot(dsn, slot).value_or(false);
   };
   request.translate = [copy, request](const std::string& text) -> Result<std::string> {
     OUTRIDER_TRY(ConnectorImport made, import_connector(text, copy));

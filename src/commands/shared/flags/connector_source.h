@@ -52,6 +52,7 @@ class ConnectorSource {
   ImportRequest import_;
   ConnectorImport last_;
   std::optional<Result<std::vector<FoundTable>>> found_tables_;
+  std::optional<bool> has_slot_;
   std::vector<std::string> own_notices_;
 };
 

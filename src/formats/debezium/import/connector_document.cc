@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "base/utf8.h"
 #include "formats/debezium/import/server_settings.h"
+#include "formats/debezium/import/syntax/variable_references.h"
 #include "formats/debezium/property_word.h"
 
 namespace outrider {
@@ -109,16 +110,14 @@ Result<> add_nested(ConnectorSettings& settings, const DocumentNode& node, const
   return {};
 }
 
-/// Reads a Docker Compose `environment` (a map, or a list of "NAME=value"). Converts "$$" to "$",
-/// and "${NAME:-default}" to "${NAME:default}".
+/// Reads a Docker Compose `environment` (a map, or a list of "NAME=value").
 Result<> add_compose_variables(ConnectorSettings& settings, const DocumentNode& environment) {
   for (const DocumentNode& item : environment.children) {
     const bool is_listed = item.key.empty();
     const std::size_t equals = item.text.find('=');
     if (is_listed && equals == std::string::npos) continue;
     const std::string name = is_listed ? item.text.substr(0, equals) : item.key;
-    std::string value = replace_all(item.text.substr(is_listed ? equals + 1 : 0), "$$", "$");
-    if (value.find("${") != std::string::npos) value = replace_all(value, ":-", ":");
+    const std::string value = compose_value(item.text.substr(is_listed ? equals + 1 : 0));
     OUTRIDER_TRY(add_setting(settings, {name, value, name}));
   }
   return {};
@@ -127,11 +126,14 @@ Result<> add_compose_variables(ConnectorSettings& settings, const DocumentNode& 
 /// Reads a Kubernetes container's `env` list. A `valueFrom` entry becomes ${env:NAME}, so that
 /// variable must be set in the relay's environment.
 Result<> add_container_variables(ConnectorSettings& settings, const DocumentNode& env) {
+  AssignedVariables assigned;
   for (const DocumentNode& item : env.children) {
     const std::string& name = item["name"].text;
     const bool is_referred = item["valueFrom"].is_nested();
-    OUTRIDER_TRY(add_setting(
-        settings, {name, is_referred ? "${env:" + name + "}" : item["value"].text, name}));
+    const std::string value =
+        is_referred ? "${env:" + name + "}" : container_value(item["value"].text, assigned);
+    assigned[name] = value;
+    OUTRIDER_TRY(add_setting(settings, {name, value, name}));
   }
   return {};
 }

@@ -10,6 +10,7 @@
 #include "formats/debezium/import/connect_settings.h"
 #include "formats/debezium/import/connector_document.h"
 #include "formats/debezium/import/server_settings.h"
+#include "formats/debezium/import/syntax/variable_references.h"
 #include "formats/debezium/property_word.h"
 
 namespace outrider {
@@ -45,7 +46,8 @@ std::string_view without_export(std::string_view line) {
   return line.starts_with(kExport) ? trimmed(line.substr(kExport.size())) : line;
 }
 
-/// As a shell and Compose read an env file: no escapes outside double quotes.
+/// Reads a value of an env file. It has no escapes outside double quotes, and $NAME stays as text,
+/// as for `docker run --env-file`.
 std::string variable_value(std::string_view text) {
   text = trimmed(text);
   const bool is_quoted = text.starts_with('"') || text.starts_with('\'');
@@ -60,13 +62,26 @@ std::string variable_value(std::string_view text) {
 }
 
 Result<ConnectorSettings> read_variable_lines(const std::vector<std::string_view>& lines) {
+  const bool is_script = std::ranges::any_of(lines, [](std::string_view line) {
+    return line.starts_with("#!") || without_export(line) != trimmed(line);
+  });
   ConnectorSettings settings;
+  AssignedVariables assigned;
   for (const std::string_view whole : lines) {
     const std::string_view line = without_export(whole);
     const std::size_t equals = line.find('=');
     if (line.starts_with('#') || equals == std::string_view::npos) continue;
     const std::string name(trimmed(line.substr(0, equals)));
-    OUTRIDER_TRY(add_setting(settings, {name, variable_value(line.substr(equals + 1)), name}));
+    const std::string_view written = line.substr(equals + 1);
+    const std::string value =
+        is_script ? shell_value(trimmed(written), assigned) : variable_value(written);
+    assigned[name] = value;
+    // In HOST=${HOST:-db} the reference is to the environment, and not to this line.
+    const bool has_default = is_script && value.starts_with("${" + name + ":");
+    const std::string own = has_default ? value.substr(name.size() + 3) : "";
+    const bool is_whole = own.ends_with('}');
+    OUTRIDER_TRY(
+        add_setting(settings, {name, is_whole ? own.substr(0, own.size() - 1) : value, name}));
   }
   return settings;
 }

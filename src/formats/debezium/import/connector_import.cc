@@ -49,23 +49,6 @@ std::string_view advice_for(std::string_view key, std::string_view value) {
   return {};
 }
 
-KeyVerdict judge_snapshot_override(const ImportDraft& draft, std::string_view key,
-                                   const std::string& statement) {
-  const std::string mode = draft.value_of("snapshot.mode");
-  if (is_word(mode, "no_data") || is_word(mode, "schema_only") || is_word(mode, "never")) {
-    return {kIgnored, "snapshot.mode takes no snapshot"};
-  }
-  if (!selects_whole_table(statement, key.substr(kOverridePrefix.size()))) {
-    return {kRejected,
-            "may filter or change rows, but a snapshot here has all rows of the outbox; delete "
-            "those that must not be published, or set snapshot.mode to no_data"};
-  }
-  return {kIgnored,
-          "a snapshot sends the same rows, but in primary key order; if that is the wrong order, "
-          "let Debezium finish its snapshot and take over its slot",
-          true};
-}
-
 /// A rule with the name that its key has in debezium.properties.
 struct Found {
   const KeyRule* rule = nullptr;
@@ -112,6 +95,10 @@ class Importer {
     OUTRIDER_TRY(database());
     for (const ConnectorSetting& setting : settings_) {
       report(setting, setting.is_read ? take(setting) : ImportedKey{setting.written, kIgnored, {}});
+    }
+    if (forgoes_snapshot_) {
+      // Should the slot be made anew, a snapshot would send the rows that the statement leaves out.
+      draft_.yaml.set_text("source.snapshot", "never", "snapshot.select.statement.overrides");
     }
     OUTRIDER_TRY(sink());
     routing();
@@ -250,8 +237,34 @@ class Importer {
     return value;
   }
 
+  KeyVerdict judge_snapshot_override(std::string_view key, const std::string& statement) {
+    const std::string mode = draft_.value_of("snapshot.mode");
+    if (is_word(mode, "no_data") || is_word(mode, "schema_only") || is_word(mode, "never")) {
+      return {kIgnored, "snapshot.mode takes no snapshot"};
+    }
+    if (selects_whole_table(statement, key.substr(kOverridePrefix.size()))) {
+      return {kIgnored,
+              "a snapshot sends the same rows, but in primary key order; if that is the wrong "
+              "order, let Debezium finish its snapshot and take over its slot",
+              true};
+    }
+    // A snapshot belongs to the making of a slot.
+    if (!is_word(mode, "initial_only") && request_.has_slot &&
+        request_.has_slot(dsn_, draft_.value_of("slot.name", "debezium"))) {
+      forgoes_snapshot_ = true;
+      return {kIgnored,
+              "the slot exists, so no snapshot is taken; set snapshot.mode to no_data, or this "
+              "file is refused whenever the slot cannot be found",
+              true};
+    }
+    return {kRejected,
+            "may filter or change rows, but a snapshot here has all rows of the outbox, and the "
+            "slot was not found; delete those that must not be published, or set snapshot.mode to "
+            "no_data"};
+  }
+
   KeyVerdict apply(const KeyRule& rule, const std::string& key, const std::string& value) {
-    if (key.starts_with(kOverridePrefix)) return judge_snapshot_override(draft_, key, value);
+    if (key.starts_with(kOverridePrefix)) return judge_snapshot_override(key, value);
     const KeyVerdict verdict{rule.bin, {}};
     const std::vector<std::string> words = list_items(rule.words, ' ');
     const std::string word = to_lower(trimmed(value));
@@ -317,7 +330,8 @@ class Importer {
     OUTRIDER_TRY(const NativeYaml::Secret dsn, import_conninfo(draft_));
     draft_.yaml.set_secret("source.dsn", dsn, "database.*");
     draft_.yaml.set_plain("source.create_slot", "true", "as Debezium does");
-    OUTRIDER_TRY(const ImportedTables found, import_tables(draft_, request_, SecretText{dsn.raw}));
+    dsn_ = SecretText{dsn.raw};
+    OUTRIDER_TRY(const ImportedTables found, import_tables(draft_, request_, dsn_));
     draft_.yaml.set_list("outbox.tables", found.entries.tables, "table.include.list");
     if (!found.entries.exclude_tables.empty()) {
       draft_.yaml.set_list("outbox.exclude_tables", found.entries.exclude_tables,
@@ -411,6 +425,8 @@ class Importer {
   const ImportRequest& request_;
   const bool is_of_server_;
   ImportDraft draft_;
+  SecretText dsn_;
+  bool forgoes_snapshot_ = false;
   ConnectorImport result_;
   KeyValues variable_notices_;
 };

@@ -253,7 +253,7 @@ constexpr KeyRule kSlotKeys[] = {
      .take = take_snapshot},
     ignored_key("snapshot.select.statement.overrides*",
                 "a snapshot has all rows, in primary key order; a statement that does more than "
-                "ORDER BY is refused"),
+                "ORDER BY is refused unless the slot exists"),
     custom_key("snapshot.query.mode", kIgnored, "a snapshot has all rows and columns",
                take_snapshot_query),
     custom_key("snapshot.include.collection.list", kIgnored, "a snapshot has all outbox tables",
