@@ -132,18 +132,23 @@ class Reader {
 
 }  // namespace
 
+bool visit_java_properties(std::string_view text,
+                           const std::function<void(std::string key, std::string value)>& visit) {
+  Reader reader(text);
+  while (!reader.broken() && reader.next_line()) {
+    std::string key = reader.key();
+    visit(std::move(key), reader.value());
+  }
+  return !reader.broken();
+}
+
 std::optional<std::vector<std::pair<std::string, std::string>>> parse_java_properties(
     std::string_view text) {
   std::vector<std::pair<std::string, std::string>> entries;
-  Reader reader(text);
-  while (reader.next_line()) {
-    std::string key = reader.key();
-    entries.emplace_back(std::move(key), reader.value());
-    if (reader.broken()) {
-      return std::nullopt;
-    }
-  }
-  return entries;
+  const bool is_valid = visit_java_properties(text, [&](std::string key, std::string value) {
+    entries.emplace_back(std::move(key), std::move(value));
+  });
+  return is_valid ? std::optional(std::move(entries)) : std::nullopt;
 }
 
 }  // namespace outrider

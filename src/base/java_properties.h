@@ -5,6 +5,7 @@
 // documentation of java.util.Properties.load.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -12,6 +13,11 @@
 #include <vector>
 
 namespace outrider {
+
+/// Gives each entry to `visit` and keeps none, since a list of short lines would take many times
+/// the text's size. Returns false where Java would refuse the text.
+bool visit_java_properties(std::string_view text,
+                           const std::function<void(std::string key, std::string value)>& visit);
 
 /// In the order of the text. A key written twice is here twice; the last one counts.
 std::optional<std::vector<std::pair<std::string, std::string>>> parse_java_properties(

@@ -1,6 +1,7 @@
 #include "base/json.h"
 
 #include "base/check.h"
+#include "base/json_check.h"
 #include "base/json_prefix.h"
 #include "base/parse_number.h"
 #include "base/utf8.h"
@@ -293,6 +294,15 @@ std::optional<JsonError> read_json_prefix(std::string_view text, int depth_max,
                                           JsonHandler& handler) {
   std::string scratch;
   return read_json(text, scratch, handler, JsonRoot::first_value, depth_max);
+}
+
+bool is_valid_json(std::string_view text) {
+  struct Passer final : JsonHandler {
+    bool enter(std::string_view /*key*/, JsonKind /*kind*/) override { return true; }
+    bool value(std::string_view /*key*/, const JsonValue& /*value*/) override { return true; }
+  } passer;
+  std::string scratch;
+  return !read_json(text, scratch, passer, JsonRoot::whole_value);
 }
 
 std::optional<JsonDom> JsonDom::parse(std::string_view text) {

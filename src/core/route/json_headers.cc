@@ -4,6 +4,13 @@
 #include <span>
 
 namespace outrider {
+namespace {
+
+/// A header takes about a hundred bytes of memory, however short it is. A record of Kafka's default
+/// size cannot hold so many.
+constexpr std::size_t kHeaderMembersMax = 200'000;
+
+}  // namespace
 
 Result<> JsonHeaders::add(const Field& field, std::vector<RecordHeader>& headers) {
   members_.clear();
@@ -42,6 +49,9 @@ void JsonHeaders::add_yielding(const Field& field, std::vector<RecordHeader>& he
 }
 
 bool JsonHeaders::value(std::string_view key, const JsonValue& value) {
+  if (members_.size() == kHeaderMembersMax) {
+    return refuse("it has more than " + std::to_string(kHeaderMembersMax) + " members");
+  }
   members_.push_back(
       {key, value.kind == JsonKind::null ? std::nullopt : std::optional(value.text)});
   return true;

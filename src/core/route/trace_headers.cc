@@ -45,6 +45,30 @@ bool is_zero(std::span<const char> bytes) {
 
 bool is_traceparent(std::string_view text) { return TraceParent::parse(text).has_value(); }
 
+void take_trace_entry(TraceHeaders& trace, std::string_view key, std::string_view value) {
+  if (key == "traceparent" && is_traceparent(value)) {
+    trace.parent = value;
+  } else if (key == "tracestate") {
+    trace.state = value;
+  } else if (key == "baggage") {
+    trace.baggage = value;
+  }
+}
+
+/// Builds no tree, which would take many times the size of a text of short members.
+class TraceMembers final : public JsonHandler {
+ public:
+  explicit TraceMembers(TraceHeaders& trace) : trace_(trace) {}
+
+  bool value(std::string_view key, const JsonValue& value) override {
+    if (!value.is_nested()) take_trace_entry(trace_, key, value.text);
+    return true;
+  }
+
+ private:
+  TraceHeaders& trace_;
+};
+
 }  // namespace
 
 std::optional<TraceParent> TraceParent::parse(std::string_view text) {
@@ -74,26 +98,14 @@ void TraceHeaders::read(std::string_view text) {
     parent = text;
     return;
   }
-  if (const auto json = JsonDom::parse(text)) {
-    const std::string found = (*json)["traceparent"].text();
-    if (!is_traceparent(found)) return;
-    parent = found;
-    state = (*json)["tracestate"].text();
-    baggage = (*json)["baggage"].text();
-    return;
-  }
-  const auto entries = parse_java_properties(text);
-  if (!entries) {
-    return;
-  }
-  for (const auto& [key, value] : *entries) {
-    if (key == "traceparent" && is_traceparent(value)) {
-      parent = value;
-    } else if (key == "tracestate") {
-      state = value;
-    } else if (key == "baggage") {
-      baggage = value;
-    }
+  std::string scratch;
+  TraceMembers members(*this);
+  if (read_json_object(text, scratch, members)) {
+    *this = {};
+    const bool is_valid = visit_java_properties(text, [this](const auto& key, const auto& value) {
+      take_trace_entry(*this, key, value);
+    });
+    if (!is_valid) parent.clear();
   }
   if (parent.empty()) {
     state.clear();

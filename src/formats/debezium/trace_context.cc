@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "base/java_properties.h"
+#include "base/json_prefix.h"
 #include "formats/debezium/connect/json_document.h"
 
 namespace outrider {
@@ -20,33 +22,49 @@ bool is_traceparent(std::string_view text) {
   });
 }
 
-std::vector<std::pair<std::string, std::string>> json_strings(std::string_view text) {
-  const JsonNode document = read_json_document(text).value_or(JsonNode());
-  std::vector<std::pair<std::string, std::string>> strings;
-  for (const auto& [name, value] : document.members) {
-    if (value.kind == JsonNode::Kind::string) strings.emplace_back(name, value.text);
+constexpr std::array<std::string_view, 3> kTraceNames = {"traceparent", "tracestate", "baggage"};
+
+/// Keeps the last text of each of those names and nothing else, so that a column of many short
+/// entries takes no more memory than its own size.
+class TraceEntries final : public JsonHandler {
+ public:
+  bool read(std::string_view text, bool is_json) {
+    if (is_json) return !read_json_prefix(text, static_cast<int>(kJsonNestingMax), *this);
+    return visit_java_properties(text, [this](const auto& key, const auto& entry) {
+      value(key, {JsonKind::string, entry});
+    });
   }
-  return strings;
-}
+
+  bool enter(std::string_view /*key*/, JsonKind /*kind*/) override {
+    return !std::exchange(has_root_, true);
+  }
+
+  bool value(std::string_view key, const JsonValue& value) override {
+    for (std::size_t i = 0; i < kTraceNames.size(); ++i) {
+      if (key != kTraceNames[i]) continue;
+      texts[i].reset();
+      if (value.kind == JsonKind::string) texts[i].emplace(value.text);
+    }
+    return true;
+  }
+
+  std::array<std::optional<std::string>, kTraceNames.size()> texts;
+
+ private:
+  bool has_root_ = false;
+};
 
 }  // namespace
 
 void TraceContext::put_headers(std::string_view text, bool is_json,
                                std::vector<ConnectHeader>& headers) {
   static const auto kText = std::make_shared<const ConnectSchema>();
-  constexpr std::array<std::string_view, 3> kNames = {"traceparent", "tracestate", "baggage"};
-  const auto properties = is_json ? json_strings(text) : parse_java_properties(text);
-  if (!properties) return;
-  for (std::size_t i = 0; i < kNames.size(); ++i) {
-    const auto found = std::find_if(properties->rbegin(), properties->rend(),
-                                    [&](const auto& each) { return each.first == kNames[i]; });
-    if (found == properties->rend()) {
-      if (i == 0) return;
-      continue;
-    }
-    if (i == 0 && !is_traceparent(found->second)) return;
-    values_[i].data = found->second;
-    headers.push_back({kNames[i], {kText, &values_[i]}});
+  TraceEntries entries;
+  if (!entries.read(text, is_json) || !is_traceparent(entries.texts.front().value_or(""))) return;
+  for (std::size_t i = 0; i < kTraceNames.size(); ++i) {
+    if (!entries.texts[i]) continue;
+    values_[i].data = std::move(*entries.texts[i]);
+    headers.push_back({kTraceNames[i], {kText, &values_[i]}});
   }
 }
 

@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "base/hex.h"
+#include "base/parse_number.h"
 #include "base/text.h"
 #include "service/observe/listen_socket.h"
 
@@ -23,6 +24,7 @@ constexpr unsigned kComing = 8;
 /// How often a connection that waits for its answer is looked at, at least.
 constexpr std::chrono::milliseconds kWaitingLook{500};
 constexpr char kPlain[] = "text/plain; charset=utf-8";
+constexpr char kBodyTooLong[] = "the body is longer than 64 KiB\n";
 
 MHD_Result reply(MHD_Connection* connection, HttpResponse answer) {
   const std::unique_ptr<MHD_Response, void (*)(MHD_Response*)> response(
@@ -49,6 +51,23 @@ MHD_Result reply(MHD_Connection* connection, HttpResponse answer) {
 int descriptor_of(MHD_Connection* connection) {
   const auto* info = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD);
   return info == nullptr ? -1 : info->connect_fd;
+}
+
+bool announces_long_body(MHD_Connection* connection) {
+  const char* const length =
+      MHD_lookup_connection_value(connection, MHD_HEADER_KIND, MHD_HTTP_HEADER_CONTENT_LENGTH);
+  return length != nullptr && parse_number<std::uint64_t>(length).value_or(0) > kHttpBodyBytesMax;
+}
+
+/// For a body in chunks, whose length shows only as it comes. The library takes no response until
+/// the body has ended, so this one is written past it, and the connection is closed.
+MHD_Result refuse_amid_body(MHD_Connection* connection) {
+  const std::string answer =
+      std::string("HTTP/1.1 413 Content Too Large\r\nConnection: close\r\nContent-Type: ") +
+      kPlain + "\r\nContent-Length: " + std::to_string(sizeof kBodyTooLong - 1) + "\r\n\r\n" +
+      kBodyTooLong;
+  (void)send(descriptor_of(connection), answer.data(), answer.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
+  return MHD_NO;
 }
 
 /// The library does not watch a connection while it is suspended.
@@ -148,11 +167,13 @@ MHD_Result HttpEndpoint::Server::on_request(void* self, MHD_Connection* connecti
   Exchange& exchange = server.exchanges[connection];
   // The library calls after the headers, with each piece of the body, and after the last piece.
   if ((post && !std::exchange(exchange.has_headers, true)) || *upload_size > 0) {
-    if (exchange.body.size() + *upload_size > kHttpBodyBytesMax) {
-      exchange.response = HttpResponse{413, kPlain, "the body is longer than 64 KiB\n"};
-    } else if (*upload_size > 0) {
-      exchange.body.append(upload, *upload_size);
+    if (*upload_size == 0 && announces_long_body(connection)) {
+      return reply(connection, {413, kPlain, kBodyTooLong});
     }
+    if (exchange.body.size() + *upload_size > kHttpBodyBytesMax) {
+      return refuse_amid_body(connection);
+    }
+    if (*upload_size > 0) exchange.body.append(upload, *upload_size);
     *upload_size = 0;
     return MHD_YES;
   }

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/hex.h"
 #include "base/json.h"
+#include "base/json_check.h"
 #include "base/percent_encoding.h"
 #include "base/text.h"
 #include "base/utf8.h"
@@ -111,7 +112,7 @@ void add_to_batch(JsonWriter& json, const Message& message) {
   }
   json.close_object();
   // Only valid JSON goes in as it is, or one payload could pose as further events.
-  if (record.value && is_utf8(*record.value) && JsonDom::parse(*record.value)) {
+  if (record.value && is_utf8(*record.value) && is_valid_json(*record.value)) {
     json.name("payload").raw(*record.value);
   } else if (record.value) {
     add("payload_base64", base64(*record.value, Base64::standard));

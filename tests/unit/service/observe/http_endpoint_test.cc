@@ -191,6 +191,22 @@ TEST_F(HttpEndpointTest, ASlowRouteGetsTheWholeBodyAndMayTakeLongerThanAClient) 
   EXPECT_THAT(exchange("GET /slow HTTP/1.1\r\nHost: a\r\n\r\n"), HasSubstr("Allow: POST\r\n"));
 }
 
+TEST_F(HttpEndpointTest, ALongBodyIsRefusedBeforeItsEnd) {
+  endpoint_->add_slow_route("/post", true, [](const HttpRequest& request) {
+    return at_once({200, "a/b", std::to_string(request.body.size())});
+  });
+  const std::string head = "POST /post HTTP/1.1\r\nHost: a\r\n";
+  const std::string most(kHttpBodyBytesMax, 'x');
+  EXPECT_THAT(exchange(head + "Content-Length: 65536\r\n\r\n" + most), EndsWith("\r\n65536"));
+  // Neither of these bodies ever ends.
+  for (const std::string& rest : {std::string("Content-Length: 65537\r\n\r\n"),
+                                  "Transfer-Encoding: chunked\r\n\r\nfffffff\r\nx" + most}) {
+    const std::string answer = exchange(head + rest);
+    EXPECT_THAT(answer, StartsWith("HTTP/1.1 413 "));
+    EXPECT_THAT(answer, EndsWith("\r\n\r\nthe body is longer than 64 KiB\n"));
+  }
+}
+
 TEST_F(HttpEndpointTest, LetsGoOfAnAwaitedAnswerWhenItEnds) {
   const auto held = std::make_shared<int>();
   endpoint_->add_slow_route("/slow", false, [&held](const HttpRequest&) -> HttpAnswer {
