@@ -103,6 +103,9 @@ struct ProduceOptions {
   const RowDetails* row = nullptr;
   /// The record is a dead letter's retry. If the receiver fails on it, it is turned down at once.
   bool refused_before = false;
+  /// If the topic is missing or forbidden, the sink may accept the record and keep it until that
+  /// is mended, so that the other topics go on.
+  bool waits_for_topic = false;
 };
 
 /// A record's partition and offset. Both are negative if the broker has no such concepts.
@@ -135,6 +138,8 @@ struct Refused {
   std::string event_id;
   std::string topic = {};
   bool named = false;  ///< The broker has named this very record.
+  /// If the record comes again with ProduceOptions::waits_for_topic, the sink will keep it.
+  bool will_wait = false;
 };
 
 enum class Blame : std::uint8_t {
@@ -287,6 +292,10 @@ class EventSink : public Pollable {
 
   /// Tells the sink that nobody else has sent the rows that commit at this position or later.
   virtual void set_unsent_from(Lsn /*lsn*/) {}
+
+  /// Returns how many accepted records wait in the sink because their topics fail, not counting
+  /// those of `topic`. They share no batch with a record of that topic.
+  virtual std::uint64_t waiting_beside(std::string_view /*topic*/) const { return 0; }
 
   /// Clears cached rejections, because an operator says that the broker was repaired.
   virtual void forget_faults() {}

@@ -99,7 +99,8 @@ bool DeadLetterRetry::serve(bool stopping, bool row_is_held, Now now) {
   if (transactions_ != nullptr) {
     return has_turn_ && idle && outlet_.isolator().quiet() && send_batch(alone, now);
   }
-  const bool may_send = alone ? outlet_.isolator().quiet() : !outlet_.isolator().one_alone();
+  // The sink itself rejects a letter whose topic has records that wait.
+  const bool may_send = alone ? outlet_.is_quiet_for({}) : !outlet_.isolator().one_alone();
   if (may_send && send_batch(alone, now)) has_turn_ = alone;
   return false;
 }

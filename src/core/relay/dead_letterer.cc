@@ -227,7 +227,8 @@ Result<bool> DeadLetterer::dead_letter(const OutgoingRow& row, DeadLetterReason 
   DeadLetter& letter = draft.letter;
   // Before parking (blocking) the key, wait for the rows in flight. If the broker rejects an
   // earlier row of this key, that row must become the key's first dead letter.
-  if (letter.parked_key && !draft.follows && may_yet_refuse(*letter.parked_key)) {
+  if (letter.parked_key && !draft.follows &&
+      may_yet_refuse(*letter.parked_key, book_.lanes.lane_of({}, draft.topic).topic)) {
     return false;
   }
   const std::string raw_row = row.fault != nullptr ? raw_row_of(row) : std::string();
@@ -245,10 +246,11 @@ Result<bool> DeadLetterer::dead_letter(const OutgoingRow& row, DeadLetterReason 
   return taken;
 }
 
-/// A sink that knows its records' keys spares the stream the wait for another key's burst.
-bool DeadLetterer::may_yet_refuse(std::string_view aggregate_id) const {
-  return answers_ != nullptr ? answers_->holds_aggregate(aggregate_id)
-                             : !outlet_.isolator().quiet();
+/// A sink that knows its records' keys spares the stream the wait for another key's burst. An empty
+/// `topic` stands for all topics.
+bool DeadLetterer::may_yet_refuse(std::string_view aggregate_id, std::string_view topic) const {
+  if (answers_ != nullptr) return answers_->holds_aggregate(aggregate_id);
+  return topic.empty() ? !outlet_.isolator().quiet() : !outlet_.is_quiet_for(topic);
 }
 
 /// Notes a dead letter that the store or the sink has taken.
@@ -310,7 +312,7 @@ Result<bool> DeadLetterer::store_letter(std::uint64_t sequence, const DeadLetter
 
 /// Sends to the dead-letter topic. Kafka gets the record alone, so that a rejection is unambiguous.
 Result<bool> DeadLetterer::send_letter(const OutgoingRow& row, const DeadLetter& letter, Now now) {
-  if (may_yet_refuse(letter.event.aggregate_id)) {
+  if (may_yet_refuse(letter.event.aggregate_id, config_.topic)) {
     return false;
   }
   if (const auto why = std::exchange(letter_topic_refusal_, std::nullopt)) {

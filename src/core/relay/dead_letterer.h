@@ -116,7 +116,7 @@ class DeadLetterer {
   Result<bool> store_letter(std::uint64_t sequence, const DeadLetter& letter, Now now);
   Result<bool> send_letter(const OutgoingRow& row, const DeadLetter& letter, Now now);
   Error letter_topic_failed(Error error) const;
-  bool may_yet_refuse(std::string_view aggregate_id) const;
+  bool may_yet_refuse(std::string_view aggregate_id, std::string_view topic) const;
 
   const RelayPorts ports_;
   Refusals* const answers_;

@@ -74,6 +74,7 @@ class FailurePolicy {
   /// alone.
   void reset_backoff() { backoff_.reset(); }
 
+  bool waits_for_topics() const { return config_.on_topic_error == OnTopicError::wait; }
   bool parks_keys() const { return config_.on_poison == OnPoison::park_key; }
   /// How many further lanes may be parked.
   std::size_t parking_room() const {

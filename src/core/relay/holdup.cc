@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/text.h"
+#include "core/model/event_name.h"
 
 namespace outrider {
 
@@ -15,11 +16,7 @@ bool Holdup::hold(std::uint64_t sequence, const OutboxEvent& event, std::string_
   if (!row_waits_ || event_.attempts == 0) ++event_.attempts;
   event_.error = why;
   row_waits_ = true;
-  // Leave out the event's key, which must not be exposed: this text appears on the status page.
-  if (!event.event_id.empty()) {
-    why.event = fmt::format("{} (type {})", quote_escaping(event.event_id, '"'),
-                            quote_escaping(event.event_type, '"'));
-  }
+  why.event = event_name(event);
   why_ = std::move(why);
   return is_new;
 }

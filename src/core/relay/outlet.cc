@@ -28,12 +28,14 @@ Outlet::Outlet(const RelayPorts& ports, const StreamHandshake& handshake, Traffi
       trail_(ports.tracer, ports.source) {}
 
 ProduceResult Outlet::produce(const Record& record, const OutgoingRow& row,
-                              const RowDetails& details, bool divisible, Now now) {
+                              const RowDetails& details, bool divisible, Now now,
+                              bool waits_for_topic) {
   const RowOrigin origin(ports_.source, row.transaction, row.source, row.place);
   ProduceOptions options = row.transaction.produce_options;
   options.origin = &origin;
   options.divisible = divisible;
   options.row = &details;
+  options.waits_for_topic = waits_for_topic;
   ProduceResult produced = ports_.sink.produce(record, row.sequence, options, now);
   std::optional<Record> smaller;
   while (!produced && produced.error().reason == RejectReason::too_large) {

@@ -40,7 +40,11 @@ class Outlet {
 
   /// Offers the row's record, or that of its dead letter, to the sink.
   ProduceResult produce(const Record& record, const OutgoingRow& row, const RowDetails& details,
-                        bool divisible, Now now);
+                        bool divisible, Now now, bool waits_for_topic = false);
+  /// True if nothing is in flight but records that wait for other topics than this one.
+  bool is_quiet_for(std::string_view topic) const {
+    return producer_.isolator.unaccepted() == ports_.sink.waiting_beside(topic);
+  }
   /// Returns the topic, partitioning and send time to track for an in-flight record.
   AckTracker::HandOver hand_over(const Record& record, Now now);
   /// Notes a row whose own record the sink has taken.

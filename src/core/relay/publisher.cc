@@ -80,16 +80,22 @@ Result<bool> Publisher::offer(const OutgoingRow& row, Now now) {
   return send_row(row, now);
 }
 
+// A polled batch that is not acknowledged in time is sent again whole, so no row may go ahead.
+bool Publisher::rows_wait_in_sink() const {
+  return book_.policy.waits_for_topics() && ports_.source.traits().replays;
+}
+
 Result<bool> Publisher::send_row(const OutgoingRow& row, Now now) {
   const Record& record = row.mapped.record;
   if (FailurePolicy::DestinationFault* fault = book_.policy.fault_of(record, now.mono)) {
     return letters_.destination_is_down(row, *fault, now);
   }
   const bool suspect = outlet_.refusals().is_suspect(row.place);
-  if (suspect && !outlet_.isolator().quiet()) {
+  if (suspect && !outlet_.is_quiet_for(record.topic)) {
     return false;
   }
-  auto produced = outlet_.produce(record, row, letters_.details_of(row), false, now);
+  auto produced = outlet_.produce(record, row, letters_.details_of(row), false, now,
+                                  !suspect && rows_wait_in_sink());
   if (!produced) {
     Rejection& error = produced.error();
     if (error.kind == ErrorKind::poison) {
@@ -172,6 +178,11 @@ void Publisher::in_broker_log(std::uint64_t sequence) {
 }
 
 Result<> Publisher::refused(Refused refused, Now now) {
+  if (refused.will_wait && rows_wait_in_sink() && !DeadLetterRetry::owns(refused.sequence) &&
+      !outlet_.isolator().is_alone(refused.sequence)) {
+    ++counters_.topic_faults;
+    return {};  // No row is to blame, so none has to be sent alone.
+  }
   const Sent how = outlet_.isolator().refused(refused.sequence);
   if (DeadLetterRetry::owns(refused.sequence)) {
     retry_.refused(refused, how, now);

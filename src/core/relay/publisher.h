@@ -56,6 +56,7 @@ class Publisher {
  private:
   Result<bool> offer(const OutgoingRow& row, Now now);
   Result<bool> send_row(const OutgoingRow& row, Now now);
+  bool rows_wait_in_sink() const;
   void in_broker_log(std::uint64_t sequence);
 
   const RelayPorts ports_;

@@ -17,6 +17,9 @@ inline std::string_view topic_of(const rd_kafka_message_t& message) {
   return message.rkt == nullptr ? "" : rd_kafka_topic_name(message.rkt);
 }
 
+/// The answer of a broker that librdkafka reports as a success without an offset.
+constexpr rd_kafka_resp_err_t kReportedWithoutOffset = RD_KAFKA_RESP_ERR_DUPLICATE_SEQUENCE_NUMBER;
+
 class DeliveryReports {
  public:
   explicit DeliveryReports(EventHandle event) : event_(std::move(event)) {}

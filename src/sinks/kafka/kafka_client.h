@@ -59,6 +59,7 @@ class KafkaClient {
   void set_transactional_id(const std::string& id) { transactional_id_ = id; }
 
   LinkWatch& link() { return link_; }
+  const LinkWatch& link() const { return link_; }
   TopicCatalog& topics() { return topics_; }
   const TopicCatalog& topics() const { return topics_; }
   Transactions& transactions() { return transactions_; }
@@ -93,6 +94,8 @@ class KafkaClient {
   bool checkpoint_in_flight() const { return producer_ && producer_->checkpoint_sent_at; }
   bool compresses() const { return producer_->compresses; }
   bool partitions_by_murmur2() const { return producer_->murmur2; }
+
+  Result<ProducerPool::Recipe> pool_recipe() const;
 
   /// Maintains the producer pool, the connection, the credentials and the topic metadata.
   Result<> drive();
@@ -151,7 +154,6 @@ class KafkaClient {
   Result<ConfHandle> make_conf(const ProducerSettings& settings) const;
   void drive_pool();
   void warn_of_pool(const Error& error);
-  Result<ProducerPool::Recipe> pool_recipe() const;
   void watch_stall();
   void take_log_line(rd_kafka_event_t* event, std::size_t producer);
   void shrink_if_timing_out();

@@ -4,8 +4,10 @@
 // client errors, log lines, answers about topics. A record's opaque is its sequence number, so
 // nothing can dangle. After a refused or doubtful record the producer is fatal by design (gapless
 // guarantee): SinkLost follows its real cause, the reports of records purged on the way are
-// swallowed. Limits: as many records in flight as the client's queue holds (twice the flow gate's
-// limits). Thread: loop; librdkafka's threads only renew tokens. The loop outlives it.
+// swallowed. Under at least once, the records of a topic that fails then wait in the sink, and are
+// probed by another producer. Limits: as many records in flight as the client's queue holds (twice
+// the flow gate's limits). Thread: loop; librdkafka's threads only renew tokens. The loop outlives
+// it.
 #pragma once
 
 #include <cstdint>

@@ -49,14 +49,22 @@ Result<std::unique_ptr<KafkaProducerSink>> KafkaProducerSink::create(EventLoop& 
 
 ProducerSink::ProducerSink(EventLoop& loop, ProducerSettings settings, SettingsProvider provider,
                            LogFunction log)
-    : client_(loop, std::move(settings), std::move(provider), log),
+    : log_(log),
+      client_(loop, std::move(settings), std::move(provider), log),
       store_(loop, client_, std::move(log)) {}
 
 void ProducerSink::restart(Now now) {
   client_.set_time(now);
   reporting_ = {};
   report_pace_ = {};
+  probes_.end_round();
+  waiting_.drop_records();
   store_.replace_producer();
+}
+
+void ProducerSink::forget_faults() {
+  client_.topics().forget_faults();
+  waiting_.make_all_due();
 }
 
 bool ProducerSink::leave_loop() {
@@ -88,6 +96,7 @@ Result<> ProducerSink::drive(Now now) {
   if (awaits_answers() && now.mono >= reporting_.purge_at) {
     reporting_.purge_at = now.mono + kPurgeInterval;
     client_.pool().purge_unsent();
+    probes_.purge_unsent();
   }
   reporting_.drive_failed = !driven;
   if (!driven || !client_.usable()) store_.suspend();
@@ -100,6 +109,7 @@ Result<> ProducerSink::drive_parts() {
   pump();
   OUTRIDER_TRY(client_.drive());
   give_up_aged_records();
+  serve_waiting_topics();
   OUTRIDER_TRY(store_.drive(reports_due()));
   // After the store, which decides whether the transaction ends, and so whether its batches go.
   client_.send_batches();
@@ -163,7 +173,8 @@ bool ProducerSink::reports_due() const {
 }
 
 bool ProducerSink::answers_due() const {
-  return reports_due() || (!client_.exactly_once() && client_.checkpoint_in_flight());
+  return reports_due() || probes_.has_probes() ||
+         (!client_.exactly_once() && client_.checkpoint_in_flight());
 }
 
 // A request of a lost producer may still be carried out. Its records would then be repeated, and
@@ -228,9 +239,14 @@ Result<ProduceStatus> ProducerSink::try_produce(const KafkaRecord& record, std::
   client_.set_time(now);
   OUTRIDER_TRY(check_record(record, client_.settings().delivery.position_topic));
   if (!client_.usable()) return ProduceStatus::busy;
-  if (client_.exactly_once() && (!store_.is_open() || !client_.transaction_takes_records())) {
-    return ProduceStatus::busy;
-  }
+  if (!client_.exactly_once()) return send_or_keep(record, sequence, options);
+  if (!store_.is_open() || !client_.transaction_takes_records()) return ProduceStatus::busy;
+  return send(record, sequence, options, Way::batch);
+}
+
+Result<ProduceStatus> ProducerSink::send(const KafkaRecord& record, std::uint64_t sequence,
+                                         ProduceOptions options, Way way) {
+  const Now now = client_.now();
   OUTRIDER_TRY(rd_kafka_topic_t* const topic,
                client_.topics().use(record.topic, now, client_.link().connected()));
   if (topic == nullptr) return ProduceStatus::busy;
@@ -256,8 +272,8 @@ Result<ProduceStatus> ProducerSink::try_produce(const KafkaRecord& record, std::
   if (!stamp) return fail(stamp.error());
   OUTRIDER_TRY(const ProduceStatus status,
                *stamp == Stamp::own || *stamp == Stamp::own_expired
-                   ? enqueue(record, sequence, topic, limits)
-                   : enqueue_stamped_now(record, sequence, topic, limits));
+                   ? enqueue(record, sequence, topic, limits, way)
+                   : enqueue_stamped_now(record, sequence, topic, limits, way));
   if (*stamp != Stamp::own && status == ProduceStatus::accepted) note_late(record, limits, *stamp);
   return status;
 }
@@ -278,16 +294,18 @@ void ProducerSink::note_late(const KafkaRecord& record, const TopicLimits& limit
 Result<ProduceStatus> ProducerSink::enqueue_stamped_now(const KafkaRecord& record,
                                                         std::uint64_t sequence,
                                                         rd_kafka_topic_t* topic,
-                                                        const TopicLimits& limits) {
+                                                        const TopicLimits& limits, Way way) {
   const std::string original = std::to_string(record.timestamp_ms);
   KafkaRecord stamped = record;
   stamped.timestamp_ms = wall_ms(client_.now());
   set_header(stamped.headers, {kOriginalTimestamp, original});
-  return enqueue(stamped, sequence, topic, limits);
+  return enqueue(stamped, sequence, topic, limits, way);
 }
 
 Result<ProduceStatus> ProducerSink::enqueue(const KafkaRecord& record, std::uint64_t sequence,
-                                            rd_kafka_topic_t* topic, const TopicLimits& limits) {
+                                            rd_kafka_topic_t* topic, const TopicLimits& limits,
+                                            Way way) {
+  if (way == Way::probe) return send_probe(record, limits);
   if (client_.exactly_once()) {
     if (auto begun = client_.transactions().begin(client_.handle(), client_.now().mono); !begun) {
       client_.lose_transaction(std::move(begun).error());
@@ -344,6 +362,7 @@ bool ProducerSink::next_report(SinkReport& report) {
     report = Delivered{*sequence};
     return true;
   }
+  if (take_probe_answer(report)) return true;
   while (true) {
     pump();
     DeliveryReports* const reports = client_.reports();
@@ -366,6 +385,7 @@ bool ProducerSink::take_report(const rd_kafka_message_t& message, SinkReport& re
   --reporting_.open;
   if (message.err != RD_KAFKA_RESP_ERR_NO_ERROR) return take_failure(message, report);
   if (client_.reports()->outcome_unknown()) {
+    note_refusing_topic(message, send_error(kReportedWithoutOffset, topic_of(message), true));
     client_.lose_unknown_outcome(message);
     return false;
   }
@@ -395,8 +415,9 @@ bool ProducerSink::take_failure(const rd_kafka_message_t& message, SinkReport& r
     return false;
   }
   if (purged || (client_.exactly_once() && ends_transactions(message.err))) {
-    const char* const what = purged ? "records were dropped from the producer's queue"
-                                    : "the Kafka transaction cannot go on";
+    const std::string what =
+        purged ? "records were dropped from the producer's queue"
+               : "the Kafka transaction cannot go on in " + quoted_topic(topic_of(message));
     if (client_.usable()) client_.lose_unless_fatal(kafka_error(message.err, what));
     return false;
   }
@@ -406,7 +427,9 @@ bool ProducerSink::take_failure(const rd_kafka_message_t& message, SinkReport& r
   }
   if (message.err == RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP && take_late(message)) return false;
   Refused refused = refusal(message);
-  if (refused.error.kind == ErrorKind::transient && !client_.exactly_once()) {
+  // A record without a key may yet be reported as the cause of a corrupt message.
+  const bool may_have_culprit = message.err == RD_KAFKA_RESP_ERR_INVALID_MSG;
+  if (refused.error.kind == ErrorKind::transient && (!client_.exactly_once() || may_have_culprit)) {
     if (!reporting_.unknown_outcome) reporting_.unknown_outcome = std::move(refused);
     return false;
   }
@@ -459,10 +482,15 @@ std::string ProducerSink::refusal_detail(const rd_kafka_message_t& message) cons
               : "unknown (the relay cannot read the topic's settings)");
 }
 
+// Under exactly once no topic can wait by itself, because a transaction commits one position.
+void ProducerSink::note_refusing_topic(const rd_kafka_message_t& message, const Error& error) {
+  if (client_.exactly_once() || error.kind == ErrorKind::poison) return;
+  waiting_.refused(topic_of(message), message.partition, error, client_.now().mono);
+}
+
 Refused ProducerSink::refusal(const rd_kafka_message_t& message) {
-  const std::string topic = quoted_topic(topic_of(message));
   client_.stats().failed(rd_kafka_err2name(message.err));
-  Error error = kafka_error(message.err, "cannot send to " + topic);
+  Error error = send_error(message.err, topic_of(message), message.key != nullptr);
   error.message += refusal_detail(message);
   client_.topics().forget_settings(topic_of(message));
   if (message.err == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION) {
@@ -473,12 +501,17 @@ Refused ProducerSink::refusal(const rd_kafka_message_t& message) {
   if (error.kind == ErrorKind::configuration) {
     client_.topics().deny(topic_of(message), error, client_.now());
   }
+  if (is_broker_answer(message.err)) note_refusing_topic(message, error);
+  const bool will_wait = error.kind == ErrorKind::configuration && !client_.exactly_once();
   if (reporting_.first_cause.empty()) reporting_.first_cause = error.message;
   // After a record that it refused by itself the client goes on; the relay must not.
   client_.lose_unless_fatal(
       kafka_error(RD_KAFKA_RESP_ERR__GAPLESS_GUARANTEE, "the Kafka producer is being replaced"));
-  return Refused{sequence_of(message), to_rejection(std::move(error)), event_id_of(message),
-                 std::string(topic_of(message))};
+  return Refused{.sequence = sequence_of(message),
+                 .error = to_rejection(std::move(error)),
+                 .event_id = event_id_of(message),
+                 .topic = std::string(topic_of(message)),
+                 .will_wait = will_wait};
 }
 
 bool ProducerSink::take_loss(SinkReport& report) {
@@ -501,17 +534,27 @@ bool ProducerSink::take_loss(SinkReport& report) {
 }
 
 Trouble ProducerSink::trouble() const {
+  if (client_.usable() && !client_.link().trouble(client_.now().mono)) {
+    if (Trouble topic = waiting_.trouble()) return topic;
+  }
   if (Trouble client = client_.trouble()) return client;
   return store_.trouble();
+}
+
+Trouble ProducerSink::stall_reason() const {
+  if (Trouble batch = client_.stall_reason()) return batch;
+  return waiting_.trouble();
 }
 
 std::optional<MonoTime> ProducerSink::deadline() const {
   if (reporting_.drive_failed) return std::nullopt;  // The caller decides when to restart.
   if (client_.has_work()) return client_.now().mono;
-  const std::optional<MonoTime> due =
-      earliest(client_.deadline(reports_due()), report_pace_.deadline());
+  std::optional<MonoTime> due = earliest(client_.deadline(reports_due()), report_pace_.deadline());
+  due = earliest(due, probes_.deadline(client_.now().mono));
   const KafkaClient::Loss* loss = client_.loss();
-  if (loss == nullptr) return earliest(due, store_.deadline(reports_due()));
+  if (loss == nullptr) {
+    return earliest(earliest(due, waiting_.deadline()), store_.deadline(reports_due()));
+  }
   return reporting_.loss_told ? due : earliest(due, reporting_.purge_at);
 }
 

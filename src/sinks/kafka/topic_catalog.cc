@@ -216,6 +216,9 @@ void TopicCatalog::look_up(const std::string& name, Topic& topic, Now now) {
     if (listing_.find(name) == nullptr) return wait_for_topic(name, topic, now);
     topic.state = State::unchecked;  // The broker that denied it lags.
   }
+  // The question about another topic may have replaced this one's.
+  const bool awaits_answer = topic.state == State::describing || topic.state == State::creating;
+  if (awaits_answer && (!asked_ || asked_->topic != name)) topic.state = State::unchecked;
   const bool unanswered = asked_ && now.mono >= asked_->patient_until;
   if (topic.state == State::unchecked && topic.due <= now.mono) {
     if (found_alone_ >= list_from_ && TopicListing::fills_cache()) {
@@ -355,6 +358,9 @@ bool TopicCatalog::take_description(rd_kafka_event_t* event, Now now) {
     } else if (is_missing_topic(description_code(event, name))) {
       not_found(name, topic, now);
     } else {
+      if (whole == RD_KAFKA_RESP_ERR_NO_ERROR) {
+        note_passing(topic, send_error(description_code(event, name), name, true), now);
+      }
       ask_again(topic, kFirstDelay, now);
     }
   }
@@ -415,6 +421,7 @@ void TopicCatalog::take_creation(rd_kafka_event_t* event, Now now) {
   }
   if (error.kind != ErrorKind::configuration) {
     log_(LogLevel::error, outrider::describe(error));
+    if (!whole) note_passing(topic, std::move(error), now);
   } else {
     blame(topic, std::move(error));
   }
@@ -440,6 +447,7 @@ void TopicCatalog::take_probe(const MetadataAnswer& answer, Now now) {
   } else if (is_missing_topic(code) && !described) {
     not_found(name, topic, now);
   } else if (kafka_error(code, {}).kind == ErrorKind::transient) {
+    if (answered && is_broker_answer(code)) note_passing(topic, send_error(code, name, true), now);
     ask_again(topic, kCreatedDelay, now);
   } else {
     Error error = kafka_error(code, "cannot use " + quoted_topic(name));
@@ -502,6 +510,18 @@ void TopicCatalog::blame(Topic& topic, Error error) {
   topic.fault = std::move(error);
 }
 
+void TopicCatalog::note_passing(Topic& topic, Error error, Now now) {
+  if (!topic.passing_error) topic.erring_since = now.mono;
+  error.kind = ErrorKind::transient;
+  topic.passing_error = std::move(error);
+}
+
+Trouble TopicCatalog::lasting_error(std::string_view topic, Now now) const {
+  const auto place = topics_.find(topic);
+  if (place == topics_.end() || now.mono - place->second.erring_since < kPatience) return {};
+  return place->second.passing_error;
+}
+
 void TopicCatalog::found(const std::string& name, Topic& topic,
                          const rd_kafka_metadata_topic_t& metadata, Now now) {
   if (!prefix_) prefix_ = name;
@@ -512,6 +532,7 @@ void TopicCatalog::found(const std::string& name, Topic& topic,
   if (topic.missing) log_(LogLevel::info, quoted_topic(name) + " exists now");
   topic.missing = false;
   topic.fault.reset();
+  topic.passing_error.reset();
   topic.created = false;
   topic.delay = milliseconds(0);
   topic.state = State::ready;
@@ -572,6 +593,11 @@ const TopicLimits* TopicCatalog::limits(std::string_view topic) const {
   const auto place = topics_.find(topic);
   if (place == topics_.end() || place->second.state != State::ready) return nullptr;
   return &place->second.limits;
+}
+
+const rd_kafka_topic_t* TopicCatalog::handle(std::string_view topic) const {
+  const auto place = topics_.find(topic);
+  return place == topics_.end() ? nullptr : place->second.handle.get();
 }
 
 bool TopicCatalog::look_again(std::string_view topic, Now now) {

@@ -91,6 +91,11 @@ class TopicCatalog {
   bool take_answer(rd_kafka_event_t* event, Now now);
 
   const TopicLimits* limits(std::string_view topic) const;
+  /// Returns the handle of a topic that use() has given.
+  const rd_kafka_topic_t* handle(std::string_view topic) const;
+  /// Returns the error with which brokers have answered about this topic for some seconds, if it is
+  /// of a kind that usually passes.
+  Trouble lasting_error(std::string_view topic, Now now) const;
 
   /// A record is to be refused by what limits() says: true if that is too old to be relied on. Then
   /// the topic is looked up again, and use() gives nothing until that is answered.
@@ -145,6 +150,8 @@ class TopicCatalog {
     MonoTime answered_at{};  ///< When the client last had its metadata.
     int probe_timeout_ms = kProbeTimeoutFirstMs;
     std::optional<Error> fault;  ///< What the last answer said.
+    Trouble passing_error;       ///< The same, for an error that usually passes.
+    MonoTime erring_since{};
   };
   using Topics = std::map<std::string, Topic, std::less<>>;
 
@@ -181,6 +188,7 @@ class TopicCatalog {
   void wait_for_topic(const std::string& name, Topic& topic, Now now);
   void rule_out(const std::string& name, Topic& topic, Error error, Now now);
   void blame(Topic& topic, Error error);
+  static void note_passing(Topic& topic, Error error, Now now);
   void ask_again(Topic& topic, std::chrono::milliseconds first, Now now);
 
   const std::vector<TopicConfig> configs_;

@@ -14,12 +14,9 @@
 #include <vector>
 
 #include "core/ports/sink.h"
+#include "sinks/driver/message_copy.h"
 
 namespace outrider {
-
-/// Returns a message that owns a deep copy of `record` and `row`.
-MessagePtr make_message(const Record& record, std::string identity = {},
-                        const RowDetails& row = {});
 
 /// Returns the value of the record's `id` header, or an empty view if there is none.
 std::string_view event_id_in(const Record& record);

@@ -59,16 +59,18 @@ PartitionQueues::PartitionQueues(ProducerPool& pool, Partitioner partitioner, Ba
   open_max_.bytes = get_number(conf, "queue.buffering.max.kbytes") * 1024;
 }
 
+ErrorHandle PartitionQueues::check_size(const Record& record) const {
+  if (std::ssize(record.value.value_or("")) < record_bytes_max_) return nullptr;
+  return ErrorHandle(rd_kafka_error_new(RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE, nullptr));
+}
+
 tl::expected<bool, ErrorHandle> PartitionQueues::add(rd_kafka_topic_t* topic,
                                                      const TopicLimits& limits,
                                                      const Record& record, std::uintptr_t opaque,
                                                      MonoTime now) {
   const TopicPartitions& partitions = limits.partitions;
   const std::int64_t value_bytes = std::ssize(record.value.value_or(""));
-  if (value_bytes >= record_bytes_max_) {
-    return tl::unexpected(
-        ErrorHandle(rd_kafka_error_new(RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE, nullptr)));
-  }
+  if (ErrorHandle too_large = check_size(record)) return tl::unexpected(std::move(too_large));
   if (open_.records >= open_max_.records || open_.bytes >= open_max_.bytes) return false;
   Partitions& all = topics_[topic];
   const bool first_of_topic = all.empty();

@@ -41,6 +41,12 @@ class PartitionQueues {
   tl::expected<bool, ErrorHandle> add(rd_kafka_topic_t* topic, const TopicLimits& limits,
                                       const Record& record, std::uintptr_t opaque, MonoTime now);
 
+  /// Returns the error for a record whose value alone is more than the client sends, or null.
+  ErrorHandle check_size(const Record& record) const;
+  std::int32_t partition_for(const Record& record, const TopicLimits& limits, MonoTime now) {
+    return partitioner_.choose(record, limits.partitions, now);
+  }
+
   /// Sends as many due batches as the connections allow. Returns null on success.
   ErrorHandle send_batches(MonoTime now);
   /// Returns when to call send_batches() again if no delivery report arrives first.

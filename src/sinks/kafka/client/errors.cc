@@ -48,6 +48,9 @@ constexpr const char* kReplicas =
 constexpr const char* kRewind =
     "nothing to do: the relay reconnects and resends what was not acknowledged; duplicates are "
     "possible";
+constexpr const char* kAskBrokers =
+    "look for the cause in the log of the partition's leader; no event is lost, and the relay "
+    "keeps trying";
 constexpr const char* kFenced =
     "find out which other process relays this slot; only one may, and this one has stopped";
 constexpr const char* kNetwork =
@@ -57,11 +60,9 @@ constexpr const char* kNetwork =
 constexpr KafkaErrorRow kTable[] = {
     {RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE, kPoison, kTooLarge},
     {RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE, kPoison, kTooLarge},
-    {RD_KAFKA_RESP_ERR_INVALID_MSG_SIZE, kPoison, kTooLarge},
     {RD_KAFKA_RESP_ERR_INVALID_RECORD, kPoison, kBadRecord},
     {RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP, kPoison, kTimestamp},
-    // Older brokers say this for a null key in a compacted topic; a batch damaged on the way passes
-    // when it is sent again record by record.
+    // Older brokers say this for a null key in a compacted topic; see send_error().
     {RD_KAFKA_RESP_ERR_INVALID_MSG, kPoison, kBadRecord},
     {RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION, kPoison, kPartitionHint},
 
@@ -329,6 +330,18 @@ Error kafka_error(rd_kafka_resp_err_t code, const std::string& what) {
   return error;
 }
 
+Error send_error(rd_kafka_resp_err_t code, std::string_view topic, bool has_key) {
+  Error error = kafka_error(code, "cannot send to " + quoted_topic(topic));
+  if (!is_broker_answer(code)) return error;
+  // Only the transaction's coordinator can tell that the producer is fenced.
+  const bool is_misjudged =
+      error.kind == ErrorKind::fatal || (code == RD_KAFKA_RESP_ERR_INVALID_MSG && has_key);
+  if (is_misjudged) error.kind = ErrorKind::transient;
+  if (is_misjudged || error.hint == kRewind || error.hint == kCreate) error.hint = kAskBrokers;
+  if (code == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART) error.hint = kAskBrokers;
+  return error;
+}
+
 Error topic_admin_error(rd_kafka_resp_err_t code, const std::string& what) {
   Error error = kafka_error(code, what);
   if (refuses_topic_settings(code)) {
@@ -354,6 +367,10 @@ Rejection to_rejection(Error error) {
 
 bool is_login_failure(rd_kafka_resp_err_t code) {
   return code == RD_KAFKA_RESP_ERR__AUTHENTICATION || code == RD_KAFKA_RESP_ERR__SSL;
+}
+
+bool is_broker_answer(rd_kafka_resp_err_t code) {
+  return code > RD_KAFKA_RESP_ERR__END && code != RD_KAFKA_RESP_ERR_NO_ERROR;
 }
 
 bool is_purge(rd_kafka_resp_err_t code) {

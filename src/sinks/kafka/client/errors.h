@@ -1,7 +1,7 @@
 // What a librdkafka error means for the relay: one table from code to kind and hint.
 //
-// A code without a row is transient: the outcome is unknown, so the producer is made anew and the
-// stream rewinds.
+// A code without a row is transient: the outcome is unknown, so the record is sent again by another
+// producer, and never becomes a dead letter.
 #pragma once
 
 #include <librdkafka/rdkafka.h>
@@ -34,6 +34,10 @@ std::string kafka_error_text(rd_kafka_resp_err_t code);
 /// "what: librdkafka's text", with the kind, the hint and the name of the code.
 Error kafka_error(rd_kafka_resp_err_t code, const std::string& what);
 
+/// As kafka_error(), for a record that was not stored, with a hint for an error that lasts. A
+/// corrupt message is the record's own fault only if it lacks a key.
+Error send_error(rd_kafka_resp_err_t code, std::string_view topic, bool has_key);
+
 /// As kafka_error(), for a request that creates a topic or reads its settings. There a policy's
 /// refusal is final, while a write gets the same code from a broker that throttles.
 Error topic_admin_error(rd_kafka_resp_err_t code, const std::string& what);
@@ -63,6 +67,9 @@ Rejection to_rejection(Error error);
 /// the renewal of a login, says nothing about its record or topic: only connection_error() calls it
 /// a wrong setting.
 bool is_login_failure(rd_kafka_resp_err_t code);
+
+/// The error is from a broker's response, and not from the client library.
+bool is_broker_answer(rd_kafka_resp_err_t code);
 
 /// The record left the client because another one failed or a purge was asked for: never a cause.
 bool is_purge(rd_kafka_resp_err_t code);

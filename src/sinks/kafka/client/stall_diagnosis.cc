@@ -182,8 +182,10 @@ Error StallDiagnosis::reason(const BatchInFlight& batch, const rd_kafka_metadata
     }
   }
   if (batch == batch_ && refusal_.holds(now)) {
-    return stall_error(refusal_code_,
-                       head + ": " + view.leader + " answers " + refusal_.text + replicas);
+    Error error = stall_error(refusal_code_,
+                              head + ": " + view.leader + " answers " + refusal_.text + replicas);
+    if (error.hint.empty()) error.hint = send_error(refusal_code_, batch.topic, true).hint;
+    return error;
   }
   if (throttling_.holds(now)) {
     return stall_error(RD_KAFKA_RESP_ERR_THROTTLING_QUOTA_EXCEEDED, head + ": " + throttling_.text);

@@ -30,9 +30,8 @@ TEST(KafkaErrors, EveryRowHasOneCodeAHintAndAKindItKeeps) {
 TEST(KafkaErrors, FaultsOfTheRecordAndOnlyThoseArePoison) {
   const std::set<int> poison = {
       RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE, RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE,
-      RD_KAFKA_RESP_ERR_INVALID_MSG_SIZE,   RD_KAFKA_RESP_ERR_INVALID_RECORD,
-      RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP,  RD_KAFKA_RESP_ERR_INVALID_MSG,
-      RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION};
+      RD_KAFKA_RESP_ERR_INVALID_RECORD,     RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP,
+      RD_KAFKA_RESP_ERR_INVALID_MSG,        RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION};
   for (const KafkaErrorRow& row : kafka_error_table()) {
     EXPECT_EQ(row.kind == ErrorKind::poison, poison.contains(row.code))
         << rd_kafka_err2name(row.code);
