@@ -502,8 +502,8 @@ const std::vector<Option> kOptions = {
      "polling, `source.polling.ordering` decides unless this is stop.",
      {.words = {"dead_letter", "park_key", "stop"}}},
     {PIPELINE_OPTION(dead_letters.on_topic_error),
-     "A topic is missing or forbidden. wait: all rows wait. stop: exit. dead_letter: its rows "
-     "become dead letters.",
+     "A topic is missing or forbidden. wait: its rows wait, and so do all others except with "
+     "Kafka. stop: exit. dead_letter: its rows become dead letters.",
      {.words = {"wait", "stop", "dead_letter"}}},
     {PIPELINE_OPTION(dead_letters.dsn),
      "Database with the table of dead letters, needed when the source is a standby, which takes no "

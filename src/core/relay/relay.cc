@@ -608,6 +608,17 @@ bool Relay::row_waits_in_vain(Now now) const {
   return shutdown_.timed_out(attempt) || (lacks_topic && shutdown_.is_late_for_topic(attempt));
 }
 
+/// The same for a sink that keeps such a topic's records, once nothing else is left to send.
+bool Relay::records_wait_in_vain(Now now) const {
+  const std::uint64_t waiting = sink_.waiting_beside({});
+  const bool reads_on = tenure_->tracker.unfinished() && has_room() && !pending_.held;
+  if (waiting == 0 || waiting != tenure_->publisher.isolator().unaccepted() || reads_on) {
+    return false;
+  }
+  const Trouble why = sink_.trouble();
+  return why && why->kind == ErrorKind::configuration && shutdown_.is_late_for_topic(now.mono);
+}
+
 /// True if the stop can expect no further acknowledgement. The rest is left to the next relay.
 bool Relay::waits_in_vain(Now now) {
   const AckTracker& tracker = tenure_->tracker;
@@ -616,7 +627,7 @@ bool Relay::waits_in_vain(Now now) {
     return tenure_->publisher.isolator().quiet();
   }
   const Refusals* const sink = sink_.refusals();
-  if (sink == nullptr) return false;
+  if (sink == nullptr) return records_wait_in_vain(now);
   // The next relay repeats all that is settled, from the first row of the front's transaction.
   const std::optional<AckTracker::Front> front = tracker.front();
   const bool is_free = front && front->row.index == 0 && !tracker.unfinished() &&
@@ -787,6 +798,9 @@ std::optional<MonoTime> Relay::deadline(Now now) const {
   due = earliest(due, tenure_->handshake.save_deadline());
   if (!replacement_.pending() || !shutdown_.timed_out(now.mono)) {
     due = earliest(due, shutdown_.deadline());
+  }
+  if (stopping() && !shutdown_.is_late_for_topic(now.mono) && sink_.waiting_beside({}) > 0) {
+    due = earliest(due, shutdown_.topic_deadline());
   }
   if (receipt_store_ != nullptr) {
     due = earliest(due, receipt_store_->deadline());

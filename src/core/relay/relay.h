@@ -132,6 +132,7 @@ class Relay {
   void serve_replacement(Now now);
   void give_up_gap_record();
   bool row_waits_in_vain(Now now) const;
+  bool records_wait_in_vain(Now now) const;
   bool waits_in_vain(Now now);
   bool abandon_part(Now now);
   void finish_or_stop(Now now);

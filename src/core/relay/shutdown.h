@@ -54,7 +54,8 @@ class Shutdown {
   /// PostgreSQL transactions.
   bool commits_timed_out(MonoTime now) const { return now >= began_ + kCommitTimeout; }
   /// True if a row's topic has had its last chance, when the row is next tried at that time.
-  bool is_late_for_topic(MonoTime attempt) const { return attempt > began_ + kTopicTimeout; }
+  bool is_late_for_topic(MonoTime attempt) const { return attempt >= topic_deadline(); }
+  MonoTime topic_deadline() const { return began_ + kTopicTimeout; }
   /// Whether the wait for the final checkpoint has timed out. The first call starts the timer.
   bool checkpoint_timed_out(MonoTime now) {
     checkpoint_deadline_ = checkpoint_deadline_.value_or(now + kCheckpointTimeout);

@@ -301,6 +301,7 @@ class Pipeline {
     MonoTime since;
     MonoTime logged_at;
     bool of_source = false;
+    std::uint64_t acknowledged = 0;  ///< The count of events when the stall was noticed.
     std::string logged_code = {};
   };
   std::optional<Stalled> stalled_;

@@ -160,7 +160,8 @@ void Pipeline::watch_progress(Now now) {
                     source_stall().code != stalled_->logged_code;
   if (!stalled_ || news || now.mono >= stalled_->logged_at + kStallLogInterval ||
       stalled_->of_source != wait->of_source) {
-    stalled_ = Stalled{stalled_ ? stalled_->since : wait->since, now.mono, wait->of_source};
+    stalled_ = Stalled{stalled_ ? stalled_->since : wait->since, now.mono, wait->of_source,
+                       stalled_ ? stalled_->acknowledged : relay_->counters().acknowledged};
     const Error why = wait->of_source ? on_side(ErrorSide::database, source_stall()) : sink_stall();
     stalled_->logged_code = why.code;
     observer_->on_stall(why, elapsed(stalled_->since));
@@ -351,8 +352,10 @@ Pipeline::Readiness Pipeline::readiness() const {
   const std::string why = causes();
   if (const std::optional<Stall> found = stall()) {
     // Requests that were in flight as the stall began do not count as later deliveries.
-    if (keyed() != nullptr && found->why.side == ErrorSide::sink &&
-        keyed()->last_delivery() > stalled_->since + std::chrono::seconds(1)) {
+    const bool others_arrive =
+        keyed() != nullptr ? keyed()->last_delivery() > stalled_->since + std::chrono::seconds(1)
+                           : relay_->counters().acknowledged > stalled_->acknowledged;
+    if (found->why.side == ErrorSide::sink && others_arrive) {
       return {false, fmt::format("stalled: an event has waited {} s while others arrived: {}",
                                  found->duration.count(), why)};
     }

@@ -171,6 +171,12 @@ def test_the_other_topics_go_on(shop, code):
     s.refuse(Action(refuse=code))
     others_go_on([s], 2)
     s.await_status(TOPIC_ERRORS[code])
+
+    def tells_of_the_others():
+        s.write()
+        return "while others arrived" in s.r.relay.get("/readyz")[1]
+
+    wait_until(tells_of_the_others, 20, "the words for a stall of one topic", 0.2)
     assert s.r.relay.metric("outbox_producer_restarts_total") <= 1, "a probe costs no main producer"
     s.assert_recovered()
 
