@@ -115,7 +115,7 @@ def test_one_bad_route_does_not_halt_the_others_where_that_is_the_policy(rig):
 
 
 def test_one_bad_route_is_not_waited_for_with_green_probes(rig):
-    """on_topic_error: wait holds everything, says so, goes on when the topic is there."""
+    """on_topic_error: wait holds the topic's rows, says so, goes on when the topic is there."""
     r = routed(rig, "wait")
     of_type(r, "b", "1")
     of_type(r, "a", "2")
@@ -123,7 +123,7 @@ def test_one_bad_route_is_not_waited_for_with_green_probes(rig):
     wait_until(lambda: r.topic + "-a" in r.relay.get("/readyz")[1], 20, "the topic's name")
     assert r.relay.get("/readyz")[0] == 503
     assert r.relay.get("/livez")[0] == 200
-    assert payloads(r, "b", 1) == ["1"]
+    assert payloads(r, "b", 2) == ["1", "3"]
     assert r.sql(LETTERS) == []
     r.kafka.create_topics(r.topic + "-a", partitions=1)
     assert payloads(r, "a", 1) == ["2"]

@@ -46,6 +46,7 @@ def test_a_trace_context(rig, router, form, value):
         }
         properties = {"topic.prefix": "shop", "key.converter": STRING, "value.converter": STRING}
         properties |= {"transforms.outbox." + name: text for name, text in transform.items()}
+        properties["otel.java.global-autoconfigure.enabled"] = "true"
         r.pipeline["route"] = {"router": "debezium"}
         r.pipeline["debezium"] = {"properties": properties | {"transforms": "outbox"}}
         r.relay.write_config()
