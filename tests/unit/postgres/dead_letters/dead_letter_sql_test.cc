@@ -130,7 +130,8 @@ QueryResult one_row(std::size_t header_values) {
                   "payload",      "header_names", "header_values",
                   "timestamp_ms", "raw_row",      "reason",
                   "parked_key",   "attempts",     "code",
-                  "message",      "last_failure", "retry_after"};
+                  "message",      "last_failure", "retry_after",
+                  "xid"};
   rows.rows.push_back({binary_int8(5),
                        binary_int8(0x16B3748),
                        binary_int8(2),
@@ -154,7 +155,8 @@ QueryResult one_row(std::size_t header_values) {
                        "C",
                        "m",
                        binary_timestamptz(WallTime{}),
-                       std::nullopt});
+                       std::nullopt,
+                       binary_int8(4'000'000'000)});
   return rows;
 }
 
@@ -164,6 +166,7 @@ TEST(DeadLetterSql, ReadsALetterBack) {
   const StoredLetter& letter = letters->at(0);
   EXPECT_EQ(letter.number, 5);
   EXPECT_EQ(letter.row, (RowPlace{Lsn::from_wire(0x16B3748), 2}));
+  EXPECT_EQ(letter.xid, 4'000'000'000U);
   EXPECT_TRUE(letter.mapped);
   EXPECT_EQ(letter.partition, 4);
   EXPECT_EQ(letter.key, std::nullopt);
@@ -191,12 +194,11 @@ TEST(DeadLetterSql, SumsUpLettersByReason) {
   EXPECT_EQ(read_summary(rows)->letters, 0U);
   EXPECT_FALSE(read_summary(rows)->oldest);
   const WallTime older = WallTime{} + std::chrono::seconds(5);
-  rows.rows.push_back(
-      {"key_parked", binary_int8(2), binary_timestamptz(older), binary_int8(1),
-       binary_timestamptz(older + std::chrono::minutes(1))});
-  rows.rows.push_back(
-      {"too_large", binary_int8(40), binary_timestamptz(older + std::chrono::hours(1)),
-       binary_int8(0), std::nullopt});
+  rows.rows.push_back({"key_parked", binary_int8(2), binary_timestamptz(older), binary_int8(1),
+                       binary_timestamptz(older + std::chrono::minutes(1))});
+  rows.rows.push_back({"too_large", binary_int8(40),
+                       binary_timestamptz(older + std::chrono::hours(1)), binary_int8(0),
+                       std::nullopt});
   const std::optional<LetterSummary> summary = read_summary(rows);
   ASSERT_TRUE(summary.has_value());
   EXPECT_EQ(summary->letters, 42U);

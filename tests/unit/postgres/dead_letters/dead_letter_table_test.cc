@@ -120,7 +120,8 @@ class TableModel {
                      "table_name",  "event_id",     "event_type",   "aggregate_id",
                      "mapped",      "topic",        "partition",    "key",
                      "payload",     "raw_row",      "reason",       "parked_key",
-                     "code",        "message",      "last_failure", "retry_after"},
+                     "code",        "message",      "last_failure", "retry_after",
+                     "xid"},
                     {});
     for (const auto& [number, row] : rows) {
       answer.rows.rows.push_back({binary_int8(number), binary_int8(number),
