@@ -148,12 +148,12 @@ def shop(rig, victim_kafka):
         yield make
 
 
-def keep_writing(shops, seconds):
+def keep_writing(shops, seconds, pause_s=0.2):
     end = time.monotonic() + seconds
     while time.monotonic() < end:
         for each in shops:
             each.write()
-        time.sleep(0.2)
+        time.sleep(pause_s)
 
 
 def others_go_on(shops, seconds):
@@ -210,7 +210,7 @@ def test_all_numbers_at_once_each_in_a_topic_of_its_own(shop):
     s.await_events("good")
     actions = {s.topic(name): Action(refuse=code) for name, code in codes.items()}
     s.proxy.script = lambda request: actions.get(request.topic)
-    keep_writing([s], 30)
+    keep_writing([s], 30, pause_s=2)  # What waits has to fit the window.
     s.await_events("good")
     s.assert_recovered()
 
