@@ -111,10 +111,13 @@ def test_an_event_waits_behind_one_whose_topic_is_missing(traced, sink):
     missing = s.topic + "-missing"
     first = s.emit(missing, key="same")
     wait_until(lambda: missing in s.trace(first).get("cause", ""), PATIENCE_S, "the cause", 0.1)
-    s.trace(first, state="waiting")
+    s.trace(first, state="in_flight" if sink == "kafka" else "waiting")
     second = s.emit(key="same")
-    assert first in s.trace(second, state="waiting", behind=first)["command"]
-    assert not s.consumed(second)
+    if sink == "kafka":  # It keeps a key's order only within a topic.
+        s.trace(second, state="delivered")
+    else:
+        assert first in s.trace(second, state="waiting", behind=first)["command"]
+        assert not s.consumed(second)
     assert PRIVATE not in s.relay.get("/status")[1], "the status page would show the key"
 
 
