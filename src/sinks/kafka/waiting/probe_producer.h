@@ -15,6 +15,7 @@
 #include <string>
 
 #include "base/loop/polled_call.h"
+#include "core/ports/sink.h"
 #include "sinks/kafka/batches/producer_pool.h"
 #include "sinks/kafka/client/instance.h"
 
