@@ -205,8 +205,8 @@ def test_options_that_are_named_exist(page):
     for span in code_spans(read(page)):
         name = span.partition(":")[0].strip()
         if re.fullmatch(r"[a-z_]+(\.[a-z_]+)+", name) and name.split(".")[0] in SECTIONS:
-            if name.startswith("outbox.event") or name.endswith(".yaml"):
-                continue  # A topic or a file.
+            if name.startswith("outbox.event") or name.endswith(".yaml") or name == "kafka.offset":
+                continue  # A topic, a file or a span's attribute.
             assert name in known or name in sections, f"{page}: {span}"
         elif re.fullmatch(r"[a-z_]+_(ms|us)|[a-z]+_[a-z_]*_max", name):
             assert name in last_words, f"{page}: {span}"

@@ -83,6 +83,7 @@ Trouble WaitingTopics::trouble() const {
   std::ranges::sort(failing, {}, [](const Topic* each) { return each->records.front().sequence; });
   Error error = *failing.front()->error;
   error.event = event_name(failing.front()->records.front().message->row.event);
+  if (error.kind == ErrorKind::configuration) error.hint += "; the relay retries by itself";
   const std::size_t named = std::min(failing.size() - 1, kOtherTopicsNamed);
   for (std::size_t index = 1; index <= named; ++index) {
     error.message += "; " + failing[index]->error->message;
