@@ -97,7 +97,7 @@ Result<> SupervisedPipeline::request_restart(PipelineConfig config) {
 
 Result<> SupervisedPipeline::hold_for_repair() {
   OUTRIDER_TRY(request_restart(requested_.value_or(current_->config())));
-  repair_ = Repair{*std::exchange(requested_, std::nullopt)};
+  repair_.emplace().usual = *std::exchange(requested_, std::nullopt);
   backoff_.reset();
   return {};
 }

@@ -101,7 +101,7 @@ class SupervisedPipeline {
   };
   struct Repair {
     PipelineConfig usual;
-    std::optional<RepairStarts> starts = {};  ///< Unset while the pipeline is only held.
+    std::optional<RepairStarts> starts;  ///< Unset while the pipeline is only held.
   };
 
   bool must_stop() const;
