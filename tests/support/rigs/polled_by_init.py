@@ -5,8 +5,8 @@ import json
 import subprocess
 
 from support.cleanup import wait_until
-from support.rigs.installation import leaving_older_rows
 from support.rigs.control import socket_in
+from support.rigs.installation import leaving_older_rows
 from support.rigs.relay import binary, environment
 from support.rigs.rig import Rig, merged
 from support.rigs.sink_rig import SinkRig

@@ -3,8 +3,8 @@
 import re
 
 from support.cleanup import wait_until
-from support.rigs.installation import leaving_older_rows
 from support.rigs.control import obeyed, socket_in
+from support.rigs.installation import leaving_older_rows
 from support.rigs.neighbours import outrider
 from support.rigs.relay import EXIT_OK
 from support.rigs.rig import Rig, merged

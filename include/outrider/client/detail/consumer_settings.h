@@ -22,7 +22,8 @@ inline constexpr std::size_t kPrefetchRecords = 10'000;
 /// Before version 2.2, librdkafka then sleeps for up to a second, and has no property for that.
 inline bool has_prefetch_backoff_property() { return rd_kafka_version() >= 0x02020000; }
 
-inline std::string property_or(const InboxOptions& options, const char* name, std::string usual) {
+inline std::string property_or(const InboxOptions& options, const char* name,
+                               const std::string& usual) {
   const auto found = options.kafka.find(name);
   return found == options.kafka.end() ? usual : found->second;
 }
