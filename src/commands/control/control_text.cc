@@ -172,7 +172,7 @@ ErrorKind kind_of(const std::string& word) {
 }  // namespace
 
 std::string letter_text(const JsonDom& letter, bool full) {
-  static constexpr std::array<std::pair<const char*, const char*>, 14> kLines = {{
+  static constexpr std::array<std::pair<const char*, const char*>, 16> kLines = {{
       {"number", "number"},
       {"reason", "reason"},
       {"message", "message"},
@@ -180,6 +180,8 @@ std::string letter_text(const JsonDom& letter, bool full) {
       {"attempts", "attempts"},
       {"failed at", "failed_at"},
       {"retry after", "retry_after"},
+      {"waits behind", "behind"},
+      {"waiting behind it", "followers"},
       {"committed at", "committed_at"},
       {"commit LSN", "commit_lsn"},
       {"row in transaction", "row_index"},

@@ -98,6 +98,8 @@ struct DeadLetter {
   bool skipped = false;        ///< An operator has moved the row aside.
 };
 
+inline constexpr std::int64_t kFollowersCountedMax = 10'000;
+
 /// A dead letter read back, to be sent again.
 struct StoredLetter {
   std::int64_t number = 0;  ///< Of the place; ascending in the order the rows were stored.
@@ -122,8 +124,12 @@ struct StoredLetter {
   std::string code;  ///< Of the last refusal, as DeadLetter's.
   std::string message;
   std::optional<WallTime> failed_at;    ///< Of the last refusal.
-  std::optional<WallTime> retry_after;  ///< Earliest automatic retry.
+  std::optional<WallTime> retry_after;  ///< Earliest automatic retry; none if none will come.
   bool matches = true;                  ///< False: it only marks where a bounded fetch ended.
+  /// With DeadLetterFilter::with_queue: the letters that only wait behind this one, counted up to
+  /// kFollowersCountedMax, or else the number of the letter behind which this one waits.
+  std::optional<std::int64_t> followers = {};
+  std::optional<std::int64_t> behind = {};
 };
 
 }  // namespace outrider

@@ -70,6 +70,8 @@ struct DeadLetterFilter {
   /// for a letter without a record is empty.
   std::vector<Lane> lanes = {};
   bool lanes_by_topic = false;
+  bool without_followers = false;  ///< Leaves out the events that only wait behind another letter.
+  bool with_queue = false;         ///< Fills in StoredLetter::followers and StoredLetter::behind.
 };
 
 /// What became of one letter that was sent again, or of a batch that was delivered.

@@ -148,7 +148,10 @@ void DeadLetterRetry::session_opened(const std::optional<StoredPosition>& stored
       stored->point.retried_row == doubted->row) {
     // The commit of the lost producer had got through.
     progress_.delivered += page_.remove_if([&](const RetriedLetter& letter) {
-      return std::ranges::binary_search(doubted->numbers, letter.stored.number);
+      const StoredLetter& each = letter.stored;
+      const bool has_arrived = std::ranges::binary_search(doubted->numbers, each.number);
+      if (has_arrived) ports_.observer.on_retried(each.number, each.event_id, nullptr);
+      return has_arrived;
     });
     is_prepared_ = false;
     ports_.letter_reader->resolve(*doubted, now);

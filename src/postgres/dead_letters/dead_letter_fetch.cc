@@ -52,6 +52,31 @@ std::string lane_conditions(Statement& statement, const DeadLetterFilter& filter
          bytea_list(statement, names) + ")) IS TRUE";
 }
 
+/// The condition on a letter of this name that it only waits behind another one.
+std::string follows_sql(std::string_view letter) {
+  return fmt::format("({0}.attempts = 0 AND {0}.reason = '{1}')", letter,
+                     to_string(DeadLetterReason::key_parked));
+}
+
+/// The columns `followers` and `behind` of a letter `d`, both by the index of parked keys. A letter
+/// without a record has no topic in the table, so only its key tells whom it holds back.
+std::string queue_columns(bool by_topic) {
+  return fmt::format(
+      R"(,
+CASE WHEN NOT {follows} THEN (SELECT pg_catalog.count(*) FROM (
+  SELECT {lane} AND o.number > d.number AND {other_follows} LIMIT {most}) AS counted)
+END AS followers,
+CASE WHEN {follows} THEN (SELECT o.number {lane} AND o.number < d.number ORDER BY o.number LIMIT 1)
+END AS behind)",
+      fmt::arg("follows", follows_sql("d")), fmt::arg("other_follows", follows_sql("o")),
+      fmt::arg("most", kFollowersCountedMax),
+      fmt::arg("lane",
+               std::string("FROM outrider.dead_letters o WHERE o.system_id = d.system_id AND "
+                           "o.slot = d.slot AND o.parked_key IS NOT NULL AND "
+                           "sha256(o.parked_key) = sha256(d.parked_key)") +
+                   (by_topic ? " AND (o.topic = d.topic OR NOT o.mapped OR NOT d.mapped)" : "")));
+}
+
 std::string conditions(Statement& statement, const DeadLetterFilter& filter) {
   std::string sql;
   const auto equals = [&](const char* column, const std::string& bytes) {
@@ -77,6 +102,7 @@ std::string conditions(Statement& statement, const DeadLetterFilter& filter) {
   }
   if (filter.unmapped_only) sql += " AND NOT d.mapped";
   if (filter.refused_only) sql += " AND NOT " + only_waits_sql();
+  if (filter.without_followers) sql += " AND NOT " + follows_sql("d");
   if (!filter.numbers.empty()) {
     sql += " AND d.number = ANY (" +
            statement.own(kInt8ArrayOid, binary_int8_array(filter.numbers)) + ")";
@@ -162,6 +188,10 @@ std::optional<StoredLetter> read_letter(const QueryResult& rows, std::size_t row
   letter.message = rows.text(row, "message");
   letter.failed_at = read_timestamptz(rows.text(row, "last_failure"));
   letter.retry_after = read_timestamptz(rows.text(row, "retry_after"));
+  if (std::ranges::count(rows.columns, "followers") > 0) {
+    letter.followers = number("followers");
+    letter.behind = number("behind");
+  }
   letter.matches = std::ranges::count(rows.columns, "matches") == 0 ||
                    rows.text(row, "matches") == std::string_view("\1", 1);
   return letter;
@@ -182,6 +212,7 @@ Statement fetch_statement(const SlotIdentity& identity, const LetterFetch& fetch
   const std::string wanted = conditions(statement, filter);
   std::string columns = kFetchedColumns;
   columns += filter.without_content ? kEmptyContentColumns : kContentColumns;
+  if (filter.with_queue) columns += queue_columns(fetch.parks_by_topic);
   std::string from = "outrider.dead_letters d";
   std::string where = range + wanted;
   if (filter.examined_max > 0 && !wanted.empty() && filter.numbers.empty()) {

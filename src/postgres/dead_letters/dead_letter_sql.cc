@@ -270,6 +270,7 @@ EncodedLetter encode_letter(const DeadLetter& letter) {
   EncodedLetter encoded;
   encoded.bytes = letter_bytes(letter);
   encoded.retried = letter.attempts > 0;
+  encoded.reason = letter.reason;
   encoded.columns = {
       binary_int8(static_cast<std::int64_t>(letter.row.commit_lsn.to_wire())),
       binary_int8(static_cast<std::int64_t>(letter.row.index)),
@@ -475,6 +476,20 @@ GROUP BY reason
 ORDER BY reason)",
       fmt::arg("waits", only_waits_sql()), fmt::arg("own", own_letters(statement, identity)));
   return statement;
+}
+
+void LetterSummary::add(const EncodedLetter& letter, WallTime at) {
+  ++letters;
+  keep_earlier(oldest, at);
+  const std::string reason = to_string(letter.reason);
+  auto count = std::ranges::lower_bound(by_reason, std::pair(reason, std::uint64_t{0}));
+  if (count == by_reason.end() || count->first != reason) {
+    count = by_reason.emplace(count, reason, 0);
+  }
+  ++count->second;
+  if (!letter.is_waiting()) return;
+  ++waiting;
+  keep_earlier(waiting_since, at);
 }
 
 std::optional<LetterSummary> read_summary(const QueryResult& rows) {

@@ -53,6 +53,9 @@ struct EncodedLetter {
   std::vector<std::optional<std::string>> columns;
   std::uint64_t bytes = 0;
   bool retried = false;  ///< Failed itself, so a time of the next attempt makes sense.
+  DeadLetterReason reason = DeadLetterReason::refused;
+
+  bool is_waiting() const { return !retried && only_waits(reason); }
 };
 
 /// The bytes of the row in the letter: what kLetterBytesMax and kFetchBytesMax count.
@@ -87,6 +90,7 @@ struct LetterFetch {
   std::int64_t after = 0;
   std::uint32_t count = 0;
   std::uint32_t attempts_max = 0;  ///< Only for due_only.
+  bool parks_by_topic = false;     ///< Only for with_queue.
 };
 
 Statement fetch_statement(const SlotIdentity& identity, const LetterFetch& fetch);
@@ -130,6 +134,9 @@ struct LetterSummary {
   std::vector<std::pair<std::string, std::uint64_t>> by_reason;  ///< Sorted by reason.
   std::uint64_t waiting = 0;                   ///< Those of the letters that were never refused.
   std::optional<WallTime> waiting_since = {};  ///< Of the oldest of those.
+
+  /// Counts one more letter, which was stored at `at`.
+  void add(const EncodedLetter& letter, WallTime at);
 };
 
 /// The condition on a letter `d` that its event only waits, and was never refused.

@@ -68,6 +68,8 @@ DeadLetterTableOptions dead_letter_table_options(const PipelineConfig& config, D
   options.source = config.source;
   options.retry_first = retry_delay(config.dead_letters, 1);
   options.attempts_max = static_cast<std::uint32_t>(config.dead_letters.max_attempts);
+  options.retries_parking = is_retried(config.dead_letters, true);
+  options.retries_others = is_retried(config.dead_letters, false);
   options.parked_keys_max = static_cast<std::uint64_t>(config.dead_letters.parked_keys_max);
   options.parks_by_topic = config.sink() == SinkKind::kafka;
   return options;
@@ -152,7 +154,8 @@ bool DeadLetterTable::next_stored(std::uint64_t& sequence) {
 void DeadLetterTable::fetch(const DeadLetterFilter& filter, std::int64_t after, std::uint32_t count,
                             Now /*now*/) {
   fetched_.reset();
-  work_.emplace_back(LetterFetch{filter, after, count, options_.attempts_max});
+  work_.emplace_back(
+      LetterFetch{filter, after, count, options_.attempts_max, options_.parks_by_topic});
 }
 
 std::optional<std::vector<StoredLetter>> DeadLetterTable::take_fetched() {
@@ -435,28 +438,56 @@ Result<> DeadLetterTable::on_work_done(const QueryResult& rows, Now now) {
              now);
     return {};
   }
-  OUTRIDER_TRY(take_work_result(rows));
+  OUTRIDER_TRY(take_work_result(rows, now));
   runner_.reset_backoff();
   return recovered(now);
 }
 
-Result<> DeadLetterTable::take_work_result(const QueryResult& rows) {
+Result<> DeadLetterTable::take_work_result(const QueryResult& rows, Now now) {
   OUTRIDER_CHECK(under_way_ > 0 && under_way_ <= work_.size(), "an answer has its work");
   if (const auto* fetch = std::get_if<LetterFetch>(&work_.front())) {
     heavy_ = heavy_ || bytes_of(rows) > kHeavyBytes;
     OUTRIDER_TRY(fetched_, reads_discards(*fetch) ? read_settled_rows(rows) : read_letters(rows));
+    drop_void_retry_times(*fetched_);
   } else if (std::holds_alternative<Store>(work_.front())) {
+    const bool are_new = checking_ == 0;
     OUTRIDER_TRY(const bool stored, judge_stored(rows));
     if (!stored) {
       under_way_ = 0;  // The same letters once more.
       return {};
     }
+    count_stores(are_new, now);
   }
   for (; under_way_ > 0; --under_way_) {
     finish(work_.front());
     work_.pop_front();
   }
   return {};
+}
+
+// The table has a time for every refusal, since the settings may be others by then.
+void DeadLetterTable::drop_void_retry_times(std::vector<StoredLetter>& letters) const {
+  for (StoredLetter& letter : letters) {
+    const bool will_be_retried =
+        letter.parked_key ? options_.retries_parking
+                          : options_.retries_others && letter.attempts < options_.attempts_max;
+    if (!will_be_retried) letter.retry_after.reset();
+  }
+}
+
+// If some were there already, only a new count tells how many the last one has missed.
+void DeadLetterTable::count_stores(bool are_new, Now now) {
+  if (!are_new) next_summary_ = std::min(next_summary_, summary_affordable_at_);
+  for (std::size_t i = 0; are_new && summary_ && i < under_way_; ++i) {
+    summary_->add(std::get<Store>(work_[i]).letter, now.wall);
+  }
+}
+
+std::uint64_t DeadLetterTable::unstored_refusals() const {
+  return static_cast<std::uint64_t>(std::ranges::count_if(work_, [](const Work& work) {
+    const auto* store = std::get_if<Store>(&work);
+    return store != nullptr && !store->letter.is_waiting();
+  }));
 }
 
 void DeadLetterTable::finish(Work& work) {

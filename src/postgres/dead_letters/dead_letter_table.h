@@ -36,6 +36,8 @@ struct DeadLetterTableOptions {
   SourceConfig source;   ///< For its timeouts and backoff.
   std::chrono::milliseconds retry_first{5'000};  ///< A new letter is due after so long.
   std::uint32_t attempts_max = 5;
+  bool retries_parking = true;  ///< The relay itself retries a letter that parks a key,
+  bool retries_others = true;   ///< and any other, up to `attempts_max`.
   std::uint64_t parked_keys_max = 10'000;
   bool parks_by_topic = false;  ///< A key counts once for each topic.
   std::size_t waiting_letters_max = 1'000;
@@ -83,12 +85,14 @@ class DeadLetterTable final : public DeadLetterWriter, public DeadLetterReader {
   Trouble trouble() const override;
   std::optional<MonoTime> deadline() const override;
 
-  /// How many letters the table holds for this slot, as last asked; nothing while that is not
-  /// known: not opened, or no connection.
+  /// How many letters the table holds for this slot: the last count and those stored since. Nothing
+  /// while that is not known: not opened, or no connection.
   const std::optional<LetterSummary>& summary() const { return summary_; }
   MonoTime summary_at() const { return summary_at_; }
   static constexpr std::chrono::seconds kSummaryInterval{10};
 
+  /// The refused events that store() has taken, and that are not in the table yet.
+  std::uint64_t unstored_refusals() const;
   std::size_t waiting_letters() const { return waiting_letters_; }
   std::uint64_t reconnects() const { return reconnects_; }
 
@@ -123,7 +127,9 @@ class DeadLetterTable final : public DeadLetterWriter, public DeadLetterReader {
   Result<> on_parked_keys(const QueryResult& rows, Now now);
   Result<> on_summary(const QueryResult& rows, Now now);
   Result<> on_work_done(const QueryResult& rows, Now now);
-  Result<> take_work_result(const QueryResult& rows);
+  Result<> take_work_result(const QueryResult& rows, Now now);
+  void drop_void_retry_times(std::vector<StoredLetter>& letters) const;
+  void count_stores(bool are_new, Now now);
   Result<> on_refused(const ServerError& refusal, Now now);
   Result<> on_lost(Error error);
   void back_off(const Error& error, Now now);

@@ -149,6 +149,8 @@ Result<LetterOrder> letter_order_of(LetterCommand command, const ControlArgument
       OUTRIDER_TRY(take_text(order.topic, name, values));
     } else if (lists && name == "newest_first") {
       OUTRIDER_TRY(take_flag(order.filter.newest_first, name, values));
+    } else if (lists && name == "without_followers") {
+      OUTRIDER_TRY(take_flag(order.filter.without_followers, name, values));
     } else if (lists && name == "limit") {
       OUTRIDER_TRY(order.limit, whole_number("limit (1 to 1000)", values.front(), kPageLettersMax));
     } else if (lists && name == "after") {

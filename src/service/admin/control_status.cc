@@ -19,8 +19,6 @@ namespace {
 
 /// The names are those of the metrics without prefix and suffix.
 constexpr std::pair<const char*, std::uint64_t RelayCounters::*> kCounters[] = {
-    {"events_published", &RelayCounters::acknowledged},
-    {"events_produced", &RelayCounters::events},
     {"events_failed", &RelayCounters::refused},
     {"events_filtered", &RelayCounters::filtered},
     {"dead_letters", &RelayCounters::dead_letters},
@@ -147,6 +145,8 @@ void PipelineTarget::append_recovery(JsonWriter& json) const {
 
 void PipelineTarget::append_counters(JsonWriter& json) const {
   json.name("counters").open_object();
+  json.name("events_published").number(current().published_events());
+  json.name("events_produced").number(current().produced_events());
   for (const auto& [label, member] : kCounters) {
     json.name(label).number(current().relay().counters().*member);
   }

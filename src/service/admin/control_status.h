@@ -57,6 +57,9 @@ class PipelineTarget final : public ControlTarget {
   void cancel_retry() override { current().relay().cancel_retry(); }
   bool hold_retries(bool on) override;
   void retry_parked_key(const std::string& key) override;
+  void note_discarded(const std::string& event_id) override {
+    current().observer().note_discarded(event_id);
+  }
   RetryProgress retry_progress() const override;
 
  private:

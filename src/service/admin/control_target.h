@@ -90,6 +90,7 @@ class ControlTarget {
   virtual bool hold_retries(bool on) = 0;
   /// A letter of this key is gone, so those behind it may be sent.
   virtual void retry_parked_key(const std::string& /*key*/) {}
+  virtual void note_discarded(const std::string& /*event_id*/) {}
   virtual RetryProgress retry_progress() const = 0;
 };
 

@@ -42,9 +42,9 @@ constexpr std::array<OfferedCommand, 13> kOfferedCommands = {{
 }};
 
 /// What a reader sees of a dead letter. Its message is left out too, as it may quote the payload.
-constexpr std::array<std::string_view, 12> kReadableFields = {
-    "number",     "reason", "code",         "attempts",  "table",       "event_id",
-    "event_type", "topic",  "committed_at", "failed_at", "retry_after", "commit_lsn"};
+constexpr std::array<std::string_view, 14> kReadableFields = {
+    "number", "reason",       "code",      "attempts",    "table",      "event_id",  "event_type",
+    "topic",  "committed_at", "failed_at", "retry_after", "commit_lsn", "followers", "behind"};
 
 /// Whether a browser sent the request for a page that the relay did not serve.
 bool is_from_another_origin(const HttpRequest& request) {

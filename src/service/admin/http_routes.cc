@@ -201,9 +201,10 @@ void HttpRoutes::sample_graphs(Now now) {
   sampled_at_ = now.mono;
   const std::chrono::milliseconds at = uptime();
   for (Watched& each : watched_) {
-    const Relay& relay = each.pipeline->current().relay();
-    const PipelineMeter& meter = each.pipeline->current().meter();
-    each.history.add({at, relay.counters().acknowledged, meter.commit_to_ack().counts(),
+    const Pipeline& pipeline = each.pipeline->current();
+    const Relay& relay = pipeline.relay();
+    const PipelineMeter& meter = pipeline.meter();
+    each.history.add({at, pipeline.published_events(), meter.commit_to_ack().counts(),
                       meter.age().at(now, relay.tracker().oldest_commit_time()).seconds},
                      kGraphPointsMax / watched_.size());
   }

@@ -117,6 +117,8 @@ void append_letter(JsonWriter& json, const StoredLetter& letter, bool whole,
   letter.failed_at ? json.text(time_text(*letter.failed_at)) : json.null();
   json.name("retry_after");
   letter.retry_after ? json.text(time_text(*letter.retry_after)) : json.null();
+  if (letter.followers > 0) json.name("followers").number(*letter.followers);
+  if (letter.behind) json.name("behind").number(*letter.behind);
   json.name("commit_lsn").text(letter.row.commit_lsn.to_string());
   json.name("row_index").number(letter.row.index);
   if (whole) {
@@ -132,6 +134,7 @@ class LetterCursor {
   LetterCursor(DeadLetterReader& place, const LetterOrder& order)
       : place_(place), filter_(order.filter), after_(order.after) {
     filter_.without_content = order.command != LetterCommand::show;
+    filter_.with_queue = order.command == LetterCommand::show || order.limit > 0;
     if (!only_lists(order)) {
       filter_.newest_first = true;
       count_ = kRetriedLettersMax;
@@ -296,6 +299,7 @@ class DiscardJob final : public BaseJob {
       if (letter == nullptr) break;
       place.discard(letter->number, now);
       if (letter->parked_key) target_.retry_parked_key(*letter->parked_key);
+      if (!letter->event_id.empty()) target_.note_discarded(letter->event_id);
       ++discarded_;
     }
     if ((cancelled_ || cursor_.ended()) && place.unresolved() == 0) finish();

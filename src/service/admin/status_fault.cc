@@ -18,9 +18,13 @@ constexpr std::chrono::hours kUncountedLetterAge{1};
 std::optional<FaultFacts::DeadLetters> dead_letter_facts(const Pipeline& pipeline, Now now) {
   const LetterSummary* summary = pipeline.letter_summary();
   const auto& recent = pipeline.observer().recent().letters();
+  // Refusals from before the last count do not tell what is in a table, even if it is away now.
+  const bool in_table = pipeline.config().dead_letters.topic.empty();
   const MonoTime::duration count_age =
-      summary != nullptr ? now.mono - pipeline.letter_summary_at() : kUncountedLetterAge;
-  const bool uncounted = !recent.empty() && now.wall - recent.front().when < count_age;
+      in_table ? now.mono - pipeline.letter_summary_at() : kUncountedLetterAge;
+  const bool uncounted = std::ranges::any_of(recent, [&](const RecentTroubles::Letter& each) {
+    return !each.resolved && now.wall - each.when < count_age;
+  });
   const bool counted = summary != nullptr && summary->letters > 0;
   if (!counted && !uncounted) return std::nullopt;
   FaultFacts::DeadLetters letters;
@@ -28,11 +32,11 @@ std::optional<FaultFacts::DeadLetters> dead_letter_facts(const Pipeline& pipelin
   letters.since = counted ? summary->oldest : recent.front().when;
   if (!uncounted) letters.count = summary->letters - summary->waiting;
   if (counted) letters.waiting = summary->waiting;
-  // Find the newest dead letter that may still be stored. The relay is not told when an operator
-  // discards one, but infers it if the dead-letter table has no row left with that failure reason.
+  // Find the newest dead letter that may still be stored. The relay is not told when another one
+  // removes it, but infers that if the dead-letter table has no row left with that failure reason.
   const auto last = std::ranges::find_if(recent, [&](const RecentTroubles::Letter& each) {
     const auto same = [&each](const auto& count) { return count.first == to_string(each.reason); };
-    return !each.delivered && (uncounted || summary->by_reason.empty() ||
+    return !each.resolved && (uncounted || summary->by_reason.empty() ||
                                std::ranges::any_of(summary->by_reason, same));
   });
   if (last != recent.end() && pipeline.active_relay().empty()) {

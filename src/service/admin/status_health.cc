@@ -294,6 +294,7 @@ void append_letter_summary(JsonWriter& json, const Pipeline& pipeline, Now now) 
   number_or_null(json, "in_table",
                  summary != nullptr ? std::optional(summary->letters) : std::nullopt);
   whole_or_null(json, "oldest_age_s", age);
+  number_or_null(json, "refused", pipeline.refused_events(now));
   const bool waits = summary != nullptr && summary->waiting_since;
   number_or_null(json, "waiting",
                  summary != nullptr ? std::optional(summary->waiting) : std::nullopt);
@@ -318,6 +319,7 @@ void append_letter_summary(JsonWriter& json, const Pipeline& pipeline, Now now) 
   for (const RecentTroubles::Letter& each : pipeline.observer().recent().letters()) {
     json.open_object().name("at").text(time_text(each.when));
     json.name("counted").boolean(now.wall - each.when >= now.mono - pipeline.letter_summary_at());
+    json.name("resolved").boolean(each.resolved);
     json.name("reason").text(to_string(each.reason)).name("table").text(each.table);
     json.name("event_id").text(each.event_id).name("event_type").text(each.event_type);
     json.name("code").text(each.code).name("message").text(each.message).close_object();

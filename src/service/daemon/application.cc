@@ -229,7 +229,7 @@ ExitCode Application::verdict() const {
                 {"slot", pipeline->config().source.slot},
                 {"confirmed_lsn", pipeline->at_server(relay.confirmed_lsn())},
                 {"in_flight", relay.tracker().in_flight_records()},
-                {dry_run_ ? "printed" : "published", relay.counters().acknowledged}});
+                {dry_run_ ? "printed" : "published", pipeline->published_events()}});
   }
   return failed.value_or(code);
 }

@@ -11,14 +11,10 @@ namespace {
 
 std::uint64_t count_in(const JsonDom& json) { return json.as_uint64().value_or(0); }
 
-/// The table is counted only at intervals, and a topic not at all.
+/// A topic cannot be counted, and neither can a table that is away.
 std::uint64_t refused_events(const JsonDom& pipeline) {
-  const JsonDom letters = pipeline["dead_letters"];
-  const std::uint64_t counted = count_in(letters["in_table"]) - count_in(letters["waiting"]);
-  const bool has_uncounted =
-      letters["count_outdated"].is_true() ||
-      (!letters["in_table"].as_uint64() && pipeline["fault"]["state"].text() == "dead_letters");
-  return std::max<std::uint64_t>(counted, has_uncounted ? 1 : 0);
+  const bool has_some = pipeline["fault"]["state"].text() == "dead_letters";
+  return pipeline["dead_letters"]["refused"].as_uint64().value_or(has_some ? 1 : 0);
 }
 
 PipelineStatus pipeline_status_of(const JsonDom& json) {

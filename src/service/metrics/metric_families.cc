@@ -134,11 +134,12 @@ void reconnects_by_link(S s) {
 const Metrics kRelayMetrics = {
     {counter, "outbox_events_published_total",
      "Events whose record the broker has acknowledged (exactly once: whose Kafka transaction is "
-     "committed); duplicates and dead letters are not counted",
-     core_counter<&RelayCounters::acknowledged>},
+     "committed); duplicates are not counted, and a dead letter only when a retry delivers it",
+     [](S s) { s.put(s.pipeline.published_events()); }},
     {counter, "outbox_events_produced_total",
-     "Events handed to the sink, including those resent after a producer restart",
-     core_counter<&RelayCounters::events>},
+     "Events handed to the sink, including retried dead letters and those resent after a producer "
+     "restart",
+     [](S s) { s.put(s.pipeline.produced_events()); }},
     {counter, "outbox_dead_letters_total",
      "Rows that became dead letters, including later rows of parked keys",
      core_counter<&RelayCounters::dead_letters>},
@@ -544,7 +545,7 @@ bool has_client_statistics(S s) {
 
 const Metrics kDeadLetterMetrics = {
     {gauge, "outbox_dead_letters_stored",
-     "Dead letters of this slot in the table, as last counted; absent "
+     "Dead letters of this slot in the table; absent while it cannot be read, "
      "with dead_letters.topic, or with on_poison: stop",
      [](S s) { s.put(s.pipeline.letter_summary()->letters); }},
     {gauge, "outbox_dead_letter_oldest_age_seconds",

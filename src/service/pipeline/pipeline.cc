@@ -2,6 +2,7 @@
 
 #include <limits>
 #include <random>
+#include <set>
 #include <utility>
 
 #include "base/check.h"
@@ -487,7 +488,7 @@ bool Pipeline::published_all_since(MonoTime since) const {
 const LetterSummary* Pipeline::letter_summary() const {
   const std::optional<LetterSummary>* summary = nullptr;
   if (polled_letters_) {
-    summary = &polled_letters_->summary();
+    if (!source_trouble()) summary = &polled_letters_->summary();
   } else if (letters_) {
     summary = &letters_->summary();
   }
@@ -499,6 +500,28 @@ MonoTime Pipeline::letter_summary_at() const {
     return polling_->looked_at();
   }
   return letters_ ? letters_->summary_at() : MonoTime{};
+}
+
+std::optional<std::uint64_t> Pipeline::refused_events(Now now) const {
+  const LetterSummary* summary = letter_summary();
+  if (summary == nullptr) return std::nullopt;
+  if (!polled_letters_) return summary->letters - summary->waiting + letters_->unstored_refusals();
+  // A polled row is refused once for each attempt, and the last count may have it already.
+  std::set<std::pair<std::string_view, std::string_view>> uncounted;
+  for (const RecentTroubles::Letter& each : observer_->recent().letters()) {
+    if (now.wall - each.when < now.mono - letter_summary_at()) {
+      uncounted.emplace(each.table, each.event_id);
+    }
+  }
+  return std::max<std::uint64_t>(summary->letters, uncounted.size());
+}
+
+std::uint64_t Pipeline::produced_events() const {
+  return relay_->counters().events + meter_->retried_delivered() + meter_->retried_refused();
+}
+
+std::uint64_t Pipeline::published_events() const {
+  return relay_->counters().acknowledged + meter_->retried_delivered();
 }
 
 DeadLetterReader* Pipeline::dead_letters() {

@@ -212,6 +212,11 @@ class Pipeline {
   /// What was last counted, and when; null where nothing is counted, or not yet.
   const LetterSummary* letter_summary() const;
   MonoTime letter_summary_at() const;
+  /// The refused events that are dead letters in a table now; nothing while that is not known.
+  std::optional<std::uint64_t> refused_events(Now now) const;
+  /// Events that the sink was given, and that it has acknowledged. Both include retried letters.
+  std::uint64_t produced_events() const;
+  std::uint64_t published_events() const;
   /// The commands' seat at the dead letters (pipeline/letter_desk.h); null: there are none.
   DeadLetterReader* dead_letters();
 

@@ -42,9 +42,9 @@ void RecentTroubles::add_letter(const OutboxEvent& event, DeadLetterReason reaso
   }
 }
 
-void RecentTroubles::note_delivered(std::string_view event_id) {
+void RecentTroubles::note_resolved(std::string_view event_id) {
   for (Letter& letter : letters_) {
-    letter.delivered = letter.delivered || letter.event_id == event_id;
+    letter.resolved = letter.resolved || letter.event_id == event_id;
   }
 }
 

@@ -42,13 +42,13 @@ class RecentTroubles {
     std::string event_type;
     std::string code;
     std::string message;
-    bool delivered = false;  ///< A retry has delivered it since.
+    bool resolved = false;  ///< This relay has delivered or discarded it since.
   };
 
   void add(std::string_view side, const Error& error, WallTime now);
   void add_letter(const OutboxEvent& event, DeadLetterReason reason, const Error& error,
                   WallTime now);
-  void note_delivered(std::string_view event_id);
+  void note_resolved(std::string_view event_id);
 
   /// The newest first.
   const std::deque<Trouble>& errors() const { return errors_; }

@@ -180,7 +180,7 @@ void RelayLog::on_retried(std::int64_t number, const std::string& event_id, cons
     fields.emplace_back("error", refused->message);
     fields.emplace_back("code", refused->code);
   } else {
-    recent_.note_delivered(event_id);
+    recent_.note_resolved(event_id);
   }
   log_.write(refused == nullptr ? LogLevel::info : LogLevel::warn,
              refused == nullptr ? "dead letter delivered" : "dead letter refused again", fields);

@@ -75,6 +75,7 @@ class RelayLog final : public RelayObserver {
   std::optional<WallTime> stopped_at() const { return stopped_at_; }
   const std::string& refused_event() const { return refused_event_; }
   const RecentTroubles& recent() const { return recent_; }
+  void note_discarded(std::string_view event_id) { recent_.note_resolved(event_id); }
   void inherit_recent(const RelayLog& earlier) { recent_ = earlier.recent_; }
 
  private:
