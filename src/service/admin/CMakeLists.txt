@@ -5,7 +5,7 @@ outrider_unit(outrider_admin republish "/republish_job\\.cc$" ${OUTRIDER_COLD})
 
 # The status page is one document, with its style sheet and scripts inside.
 set(script "")
-foreach(part elements problems pipelines events letters session)
+foreach(part elements focus actions problems overview pipelines events letters letter session)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS page/${part}.js)
   file(READ page/${part}.js text)
   string(APPEND script "\n${text}")

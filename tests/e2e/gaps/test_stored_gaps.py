@@ -1,5 +1,6 @@
 """A gap is a stored state: it shows everywhere, and stays until an operator accepts it."""
 
+import secrets
 from datetime import datetime
 
 import pytest
@@ -12,7 +13,7 @@ from support.rigs.incident import ADMIN
 from support.rigs.open_gaps import open_gaps, wait_gaps
 from support.rigs.positions import doctor_checks, run_command, wait_slot_free
 from support.rigs.relay import EXIT_FATAL, EXIT_OK
-from support.rigs.status_page import click, enter
+from support.rigs.status_page import click, enter, has_focus
 from support.servers.elasticmq import SqsDestination
 
 pytestmark = pytest.mark.usefixtures("reporting")
@@ -140,6 +141,8 @@ def test_an_admin_accepts_a_gap_on_the_page(watched, browser):
     shown = browser.wait_text("#problems", "Events may be missing")
     assert "Give the events up" in shown and "gaps accept --number 1 --socket" in shown
     assert "outrider repair --apply -" in shown
+    r.sql("INSERT INTO outbox (payload) VALUES (%s)", (secrets.token_hex(1_100_000),))
+    assert "events may be missing" in browser.wait_text("#overall", "1 dead letter", 60)
     click(browser, "#sign-in")
     enter(browser, "#token", ADMIN)
     browser.wait_text("#problems button", "Give the events up")
@@ -147,4 +150,5 @@ def test_an_admin_accepts_a_gap_on_the_page(watched, browser):
     browser.wait_text("#confirm p", "sends nothing")
     assert open_gaps(r.relay)
     click(browser, "#confirm-yes")
-    wait_until(lambda: not open_gaps(r.relay), 30, "the gap to end")
+    browser.wait_text('.ended [data-field="result"]', "✓ The events of gap 1 are given up")
+    assert has_focus(browser, "#problems") and not open_gaps(r.relay)

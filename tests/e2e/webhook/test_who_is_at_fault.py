@@ -198,7 +198,7 @@ def test_the_page_names_a_stuck_event_and_lets_the_admin_skip_it(make_site, rece
     browser.wait_text("#problems", "Skip it", PATIENCE_S)
     click(browser, "#problems [data-field=action] button")
     click(browser, "#confirm-yes")
-    browser.wait_text("#said", "is now a dead letter", PATIENCE_S)
+    browser.wait_text("#problems", "is now a dead letter", PATIENCE_S)
     site.assert_all_arrive_in_order(but=[1])
     assert browser.errors == []
 

@@ -45,7 +45,7 @@ def keep(browser, name):
 def click(browser, selector):
     """With the mouse, once the element can be seen, is enabled and is covered by nothing."""
     place = f"""(e => {{
-      if (!e?.checkVisibility() || e.disabled) return null;
+      if (!e?.checkVisibility() || e.disabled || e.ariaDisabled) return null;
       e.scrollIntoView({{ block: "center" }});
       const box = e.getBoundingClientRect();
       const [x, y] = [box.x + box.width / 2, box.y + box.height / 2];
@@ -68,10 +68,34 @@ def enter(browser, selector, text):
     """Replaces the text of an input, and presses Enter."""
     browser.script(f"(e => {{ e.focus(); e.select(); }})(document.querySelector('{selector}'))")
     browser.ask("Input.insertText", text=text)
-    for kind, typed in (("keyDown", "\r"), ("keyUp", "")):
+    press(browser, "Enter")
+
+
+def press(browser, key, selector=None):
+    """Presses Enter, Escape or Tab where the focus is, or on that element once it is usable."""
+    focus = (
+        "(e => e && !e.ariaDisabled && (e.focus(), document.activeElement === e))"
+        f"(document.querySelector({json.dumps(selector)}))"
+    )
+    if selector:
+        wait_until(lambda: browser.script(focus), 30, f"the focus on {selector}")
+    code = {"Enter": 13, "Escape": 27, "Tab": 9}[key]
+    for kind, typed in (("keyDown", "\r" if key == "Enter" else ""), ("keyUp", "")):
         browser.ask(
-            "Input.dispatchKeyEvent", type=kind, key="Enter", text=typed, windowsVirtualKeyCode=13
+            "Input.dispatchKeyEvent", type=kind, key=key, text=typed, windowsVirtualKeyCode=code
         )
+
+
+def has_focus(browser, selector):
+    """True if the focus is on that element, or within it."""
+    return browser.script(f"document.activeElement.closest({json.dumps(selector)}) !== null")
+
+
+def is_on_screen(browser, selector):
+    return browser.script(
+        "(box => box.height > 0 && box.top >= 0 && box.bottom <= innerHeight)"
+        f"(document.querySelector({json.dumps(selector)}).getBoundingClientRect())"
+    )
 
 
 def choose(browser, selector, value):

@@ -1,6 +1,5 @@
 // The figures and graphs of each pipeline.
 
-const PIPELINES_OPEN = 2;   // Of more, each is one line until it is opened.
 const GRAPH_MS = 300000;    // The most that a graph spans.
 const GRAPH_STEP_MS = 30000;
 
@@ -25,8 +24,7 @@ function pipelineView(name, open) {
   root.append(
     make("summary", { class: "head" }, make("h2", {}, name),
          field("state", "span", { class: "badge" }), field("brief", "span", { class: "soft" })),
-    make("p", { class: "head" }, field("reason"), field("identity", "span", { class: "soft" }),
-         field("pause", "span", { class: "end" })),
+    make("p", { class: "head" }, field("reason"), field("identity", "span", { class: "soft" })),
     make("div", { class: "grid" },
       graph("throughput", "Published"), graph("latency", "From commit to acknowledgement"),
       graph("lag", "Age of the oldest unpublished row"),
@@ -93,45 +91,48 @@ function draw(root, name, history, words) {
 
 // One answer --------------------------------------------------------------------------------------
 
-async function setPaused(pipeline, paused) {
-  const name = paused ? "pause" : "resume";
-  say(byId("said"), "");
-  const keep = paused && lastStatus.pipelines.find((p) => p.name === pipeline)?.can_pause_all;
-  await command(name, keep ? { pipeline, keep } : { pipeline }).catch((error) =>
-    say(byId("said"), `Could not ${name} pipeline ${pipeline}: ${error.message}`, "act"));
-  poll();
+const pipelineRoot = (name) => document.querySelector(`[data-pipeline="${CSS.escape(name)}"]`);
+function goToPipeline(name) {
+  pipelineRoot(name).open = true;
+  goTo(pipelineRoot(name).querySelector("summary"));
 }
-function showHead(root, p, problems) {
-  const level = levelOf(problems);
+function stateWords(p, problems) {
   const titles = [...new Set(problems.map((problem) => problem.title.toLowerCase()))];
   const standby = p.role === "standby" ? ", standby" : "";
-  put(root, "state", MARKS[level] + " " + (titles.join(", ") || "ready" + standby), level);
+  return `${MARKS[levelOf(problems)]} ${titles.join(", ") || "ready"}${standby}`;
+}
+function showHead(root, p, problems) {
+  put(root, "state", stateWords(p, problems), levelOf(problems));
   put(root, "reason", clip(p.ready || !p.fault ? p.reason : p.fault.cause, TEXT_CHARS));
   const plugin = p.plugin ? ", " + p.plugin : "";
   const source = p.mode === "polling" ? "polling" : `slot ${p.slot}${plugin}`;
   put(root, "identity", `${ROLES[p.role]}, ${source}, ` +
       p.guarantee.replaceAll("_", " ") +
       (p.active_relay ? "; active: " + clip(p.active_relay, TEXT_CHARS) : ""));
-  replace(root, "pause", [access.admin, p.paused_by_operator], ([admin, paused]) =>
-    admin ? [button(paused ? "Resume" : "Pause", () => setPaused(p.name, !paused))] : []);
 }
 const retainedWal = (slot) =>
   slot?.exists ? bytes(slot.retained_bytes) + " of WAL retained" : "retained WAL not known";
+const lagWords = ({ unpublished_age: age }) =>
+  (age.upper_bound ? "at most " : "") + duration(age.ms / 1000);
+// A standby publishes nothing, and its rate of 0 is not the pipeline's.
+function briefFigures(p) {
+  const now = histories.get(p.name)?.at(-1);
+  return { lag: "lag " + lagWords(p),
+           throughput: now && p.role !== "standby" ? rate(now.throughput) : "",
+           wal: p.mode === "polling" ? "" : retainedWal(p.slot_health) };
+}
 function showGraphs(root, p) {
   const history = histories.get(p.name) || [];
   const now = history.at(-1) || { throughput: null, latency: null };
-  const lag = (p.unpublished_age.upper_bound ? "at most " : "") +
-    duration(p.unpublished_age.ms / 1000);
-  const brief = [whole(p.counters.events_published) + " published",
-                 now.throughput !== null && rate(now.throughput), "lag " + lag,
-                 p.mode !== "polling" && retainedWal(p.slot_health)];
-  put(root, "brief", brief.filter(Boolean).join(", "));
+  const { lag, throughput, wal } = briefFigures(p);
+  const published = p.role !== "standby" && whole(p.counters.events_published) + " published";
+  put(root, "brief", [published, throughput, lag, wal].filter(Boolean).join(", "));
   put(root, "throughput", rate(now.throughput));
   put(root, "throughput-note", whole(p.counters.events_published) + " since the start");
   put(root, "latency", now.latency === null ? "no event lately"
     : `99 % within ${duration(now.latency)}`);
   put(root, "latency-note", now.latency === null ? "" : `half within ${duration(now.median)}`);
-  put(root, "lag", lag);
+  put(root, "lag", lagWords(p));
   put(root, "lag-note", p.unpublished_age.upper_bound
     ? "time since the relay was last caught up" : "");
   draw(root, "throughput", history, rate);
@@ -192,6 +193,10 @@ function sinkPairs(p) {
     ["waiting their turn", whole(p.keyed.waiting_records) + " records"],
     ["sent again", whole(p.keyed.retries) + " records"]];
 }
+// A polled row is refused once for each attempt, and is still one dead letter.
+const distinctLetters = (p) => p.dead_letters.recent.filter((each, i, all) =>
+  p.mode !== "polling" ||
+  i === all.findIndex((other) => other.table === each.table && other.event_id === each.event_id));
 function showLists(root, p) {
   replace(root, "topics", p.topics, (topics) => table("acknowledged since the start",
     [["topic", "text"], ["records", "number"], ["bytes", "number"]],
@@ -206,16 +211,17 @@ function showLists(root, p) {
   const reasons = Object.entries(l.by_reason).map(([reason, n]) => `${n} ${reason}`).join(", ");
   put(root, "letters-summary", l.place === "none" ? "This pipeline keeps no dead letters."
     : l.place === "topic" ? `In a topic; ${whole(l.stored)} since the start.`
-    : l.in_table === null ? "The table cannot be read now. " + l.trouble
-    : l.count_outdated ? `At least ${whole(deadLetterCount(p))} in the table.`
+    : l.in_table === null ? "The table cannot be read now. " + letterTrouble(p)
+    : p.mode === "polling" && l.refused > 0 ? `${whole(l.refused)} in the table.`
     : l.in_table === 0 ? "None in the table."
     : `${whole(l.in_table)} in the table (${reasons}), the oldest for ` +
       `${duration(l.oldest_age_s)}.`);
   const listed = distinctLetters(p);
-  put(root, "letters-note", listed.length > deadLetterCount(p)
+  put(root, "letters-note", listed.length > refusedCount(p)
     ? "The latest refusals, including events that were since retried or discarded:"
     : "The latest refusals:").hidden = listed.length === 0;
   replace(root, "letters", listed, (letters) => letters.map((each) => entry(
     [side(each.reason), when(each.at), each.event_type && userText(each.event_type, NAME_CHARS),
-     each.event_id && userText(each.event_id, NAME_CHARS)], each.message)));
+     each.event_id && userText(each.event_id, NAME_CHARS),
+     each.resolved && "no dead letter any more"], each.message)));
 }

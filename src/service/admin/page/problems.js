@@ -3,10 +3,10 @@
 // [purpose, command], and the action names a button in ACTIONS, which is given the `subject`.
 
 const PROBLEMS_SHOWN = 5;   // The others are folded.
-const ACTIONS = { "Show them": (names) => goToLetters(names[0]),
-                  "Give the events up": (names, gap) => acceptGap(names[0], gap),
-                  "Skip it": (names) => skipStuckEvent(names[0]),
-                  "Resume": (names) => names.forEach((name) => setPaused(name, false)) };
+const ACTIONS = { "Show them": (spot, names) => goToLetters(names[0]),
+                  "Give the events up": (spot, names, gap) => acceptGap(spot, names[0], gap),
+                  "Skip it": (spot, names) => skipStuckEvent(spot, names[0]),
+                  "Resume": (spot, names) => setPaused(spot, names, false) };
 
 const shellWord = (word) =>
   /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
@@ -56,37 +56,40 @@ function stuckProblems({ stuck_event: e, dead_letters: letters }, run) {
   return [{ level: "watch", title: "An event is stuck", since: "for " + duration(e.seconds),
     text: `Event ${clip(e.event_id, NAME_CHARS)} is the oldest that waits, after ` +
       `${counted(e.attempts, "attempt")}. The last one: ${e.message}`,
-    action: skippable && access.admin && "Skip it",
+    action: skippable && access.admin && "Skip it", subject: {},
     steps: !skippable || access.admin ? []
       : [["If the event itself is the cause, make it a dead letter", skip]] }];
 }
-// A polled row is refused once for each attempt, and is still one dead letter.
-const distinctLetters = (p) => p.dead_letters.recent.filter((each, i, all) =>
-  p.mode !== "polling" ||
-  i === all.findIndex((other) => other.table === each.table && other.event_id === each.event_id));
-// The table is counted only now and then, so the letters that came since are added.
-function deadLetterCount(p) {
-  const l = p.dead_letters;
-  if (l.place === "topic" || l.in_table === null) return l.stored;
-  const newer = distinctLetters(p).filter((each) => !each.counted).length;
-  return p.mode === "polling" ? Math.max(l.in_table, newer) : l.in_table + newer;
-}
+// The letters in a topic cannot be counted, so those since the start stand for them.
+const refusedCount = ({ dead_letters: l }) => l.place === "topic" ? l.stored : l.refused ?? 0;
+const waitingCount = ({ dead_letters: l }) => l.waiting ?? 0;
+const letterWords = (refused, waiting) => [refused > 0 && counted(refused, "dead letter"),
+  waiting > 0 && counted(waiting, "waiting event")].filter(Boolean).join(", ");
+const letterSummary = (p) => letterWords(refusedCount(p), waitingCount(p));
+// Why the table cannot be read now, or "".
+const letterTrouble = ({ dead_letters: l, database_trouble: database }) =>
+  l.trouble || (l.in_table === null ? database : "");
 function letterProblems(p, run) {
   const l = p.dead_letters;
-  const letters = deadLetterCount(p);
-  if (letters === 0) return [];
-  const newest = l.recent.length === 0 ? "" : ` The newest: ${l.recent[0].message}`;
+  const title = letterSummary(p);
+  if (!title) {
+    // A pipeline that is not ready has said why.
+    return !p.ready || !l.ready || !l.trouble ? [] : [{ level: "watch", side: "dead_letters",
+      title: "Dead letters cannot be counted", text: l.trouble, steps: [] }];
+  }
+  const last = l.recent.find((each) => !each.resolved);
+  const newest = last ? ` The last refusal: ${last.message}` : "";
+  const problem = { level: "act", title, ofLetters: true, inHeader: true };
   if (l.place === "topic") {
-    return [{ level: "act", title: counted(letters, "dead letter") + " since the start", steps: [],
+    return [{ ...problem, title: title + " since the start", steps: [],
               text: `Read them from the topic ${l.topic}.${newest}` }];
   }
-  const parked = l.parked_keys === 0 ? ""
-    : ` Later events of ${counted(l.parked_keys, "key")} wait behind them` +
-      (l.waiting > 0 ? `, ${whole(l.waiting)} so far.` : ".");
-  return [{ level: "act", title: counted(letters, "dead letter"),
-    text: `${letters === 1 ? "This event was" : "These events were"} not delivered.` +
-      `${parked}${newest}`,
-    action: "Show them",
+  const refused = refusedCount(p);
+  const text = [refused > 0 && `${refused === 1 ? "One event was" : "These events were"} refused.`,
+    l.parked_keys > 0 && `Later events of ${counted(l.parked_keys, "key")} wait.`,
+    l.parked_keys === 0 && l.waiting > 0 && "Events wait in parked keys."];
+  return [{ ...problem, text: text.filter(Boolean).join(" ") + (refused > 0 ? newest : ""),
+    action: "Show them", subject: { pipeline: p.name },
     steps: access.admin ? [] : [
       ["See why", run.control("dead-letters", "list")],
       ["If you changed the configuration, apply it", run.reload],
@@ -105,18 +108,7 @@ function gapProblems(p, run) {
     level: "act", text: `Gap ${number}: ${message}`, hint,
     title: kind === "missing" ? "Events are missing" : "Events may be missing",
     action: access.admin && steps.some((step) => step.gives_up) && "Give the events up",
-    subject: { number, kind }, steps: remedySteps(steps, run) }));
-}
-async function acceptGap(pipeline, { number, kind }) {
-  const consequence = kind === "missing"
-    ? "Its rows are not sent, and the clean-up may then delete them."
-    : "This ends the alarm and sends nothing. Events that were missed stay missing.";
-  const question = `Give up the events of gap ${number} of ${pipeline}?`;
-  if (!await confirmed(question, consequence, "Give them up")) return;
-  say(byId("said"), "");
-  await command("gaps.accept", { pipeline, number: String(number) }).catch((error) =>
-    say(byId("said"), `Gap ${number} of ${pipeline}: ${error.message}`, "act"));
-  poll();
+    inHeader: true, subject: { number, kind }, steps: remedySteps(steps, run) }));
 }
 function cleanupProblems({ cleanup_blocked: { first } }, run) {
   const steps = [["Count the rows that clean-up would remove", run.offline(["cleanup", "--dry-run"])]];
@@ -201,46 +193,48 @@ function showProblem(root, problem) {
   put(root, "hint", problem.hint ? "To do: " + clip(problem.hint, TEXT_CHARS) : "");
   put(root, "safety", problem.safety ? problem.safety + "." : "");
   put(root, "detail", problem.detail || "").parentElement.hidden = !problem.detail;
-  replace(root, "action", [problem.action, names, problem.subject], ([label]) =>
-    label ? [button(label, () => ACTIONS[label](names, problem.subject))] : []);
+  replace(root, "action", [problem.action, names, problem.subject], ([label]) => {
+    const line = root.querySelector('[data-field="result"]');
+    const run = ({ target }) => ACTIONS[label]({ line, buttons: [target] }, names, problem.subject);
+    return label ? [button(label, run)] : [];
+  });
+  root.classList.remove("ended");
   const each = names.length <= 1 ? "" : " (likewise for the other pipelines)";
   replace(root, "steps", problem.steps.map(([purpose, command]) => [purpose + each, command]),
           stepViews);
 }
 let problemViews = new Map();
+// The card of a problem that an action has ended keeps its place while it shows the result.
+function withResults(views) {
+  const all = [...views];
+  [...problemViews].forEach(([key, root], place) => {
+    if (views.has(key) || !root.querySelector('[data-field="result"]').textContent) return;
+    root.classList.add("ended");
+    all.splice(place, 0, [key, root]);
+  });
+  return new Map(all);
+}
 function showProblems(problems) {
   const views = new Map();
   for (const problem of problems) {
     // Not by the text, whose figures change: a command stays selected meanwhile.
-    let key = problem.names[0] + " " + problem.title.replace(/[\d,]+/, "");
+    let key = problem.names[0] + " " + (problem.ofLetters ? "letters"
+      : problem.title.replace(/[\d,]+/, "") + (problem.subject?.number ?? ""));
     while (views.has(key)) key += "+";
     const root = problemViews.get(key) || make("section", { class: "card problem" },
       make("div", { class: "head" }, field("title", "h3"), field("side"), field("where"),
            field("since", "span", { class: "soft" }), field("action", "span", { class: "end" })),
-      field("text", "p"), field("safety", "p"), field("hint", "p"), field("steps", "div"),
+      resultLine(), field("text", "p"), field("safety", "p"), field("hint", "p"), field("steps", "div"),
       make("details", { class: "step soft" }, make("summary", {}, "Original error"),
            field("detail", "p")));
     showProblem(root, problem);
     views.set(key, root);
   }
-  problemViews = views;
-  const all = [...views.values()];
+  problemViews = withResults(views);
+  const all = [...problemViews.values()];
   arrange(byId("first-problems"), all.slice(0, PROBLEMS_SHOWN));
   arrange(byId("more-problems"), all.slice(PROBLEMS_SHOWN));
   byId("more").hidden = all.length <= PROBLEMS_SHOWN;
   byId("more-title").textContent = counted(all.length - PROBLEMS_SHOWN, "more problem");
   byId("problems").hidden = all.length === 0;
-}
-function showOverall(pipelines, ofFile) {
-  const all = pipelines.map(({ p }) => p);
-  const share = (test, word) => {
-    const n = all.filter(test).length;
-    return n > 0 && (all.length === 1 ? word : `${n} of ${all.length} ${word}`);
-  };
-  const problems = [...pipelines.flatMap((each) => each.problems), ...ofFile];
-  const letters = all.reduce((sum, p) => sum + deadLetterCount(p), 0);
-  const words = [share((p) => p.failed, "failed"), share((p) => !p.ready && !p.failed, "not ready"),
-                 letters > 0 && counted(letters, "dead letter")].filter(Boolean).join(", ");
-  overall(words || (problems.length === 0 ? "ready" : counted(problems.length, "problem")),
-          levelOf(problems));
 }

@@ -6,6 +6,7 @@ const COMMAND_PATIENCE_MS = 20000;   // The relay answers a command within 15 s.
 const TRIES_MAX = 8;        // For reaching one certain relay behind a load balancer.
 
 let lastStatus = null;
+const pipelineNamed = (name) => lastStatus.pipelines.find((p) => p.name === name);
 let access = { admin: false, has_admin_token: false };
 let shownProcess = null;
 let answeredAt = 0;
@@ -14,12 +15,13 @@ function show(status) {
   lastStatus = status;
   const pipelines = status.pipelines.map((p) => {
     const problems = problemsOf(status, p);
-    const root = document.querySelector(`[data-pipeline="${CSS.escape(p.name)}"]`) ||
-      pipelineView(p.name, status.pipelines.length <= PIPELINES_OPEN);
+    const root = pipelineRoot(p.name) || pipelineView(p.name, status.pipelines.length === 1);
     showHead(root, p, problems);
     for (const part of [showGraphs, showSlot, showFlight, showLists]) part(root, p);
     return { p, problems, root, level: levelOf(problems) };
-  }).sort((a, b) => b.p.failed - a.p.failed || byLevel(a, b));
+  });
+  showOverview(pipelines);
+  pipelines.sort((a, b) => b.p.failed - a.p.failed || byLevel(a, b));
   arrange(byId("pipelines"), pipelines.map(({ root }) => root));
   for (const name of histories.keys()) {
     if (!status.pipelines.some((p) => p.name === name)) histories.delete(name);
@@ -30,8 +32,7 @@ function show(status) {
   byId("process").textContent =
     `version ${status.version}, process ${status.pid}, up ${duration(status.uptime_s)}`;
   byId("fresh").textContent = "live";
-  byId("pipelines").className = byId("problems").className = "";
-  for (const id of ["events", "dead-letters"]) byId(id).classList.remove("stale");
+  markStale(false);
   byId("events").hidden = false;
   showLetters(status);
   showSearch();
@@ -40,6 +41,12 @@ function show(status) {
   byId("role").hidden = !access.admin;
   byId("rights").textContent = access.admin ? "Actions are logged."
     : "Read only. " + adminHint("open, retry and discard dead letters, and to pause");
+}
+function markStale(on) {
+  for (const id of ["overview", "problems", "events", "dead-letters", "pipelines"]) {
+    byId(id).classList.toggle("stale", on);
+  }
+  if (on) byId("letter-content").classList.add("stale");
 }
 function overall(word, kind) {
   const element = byId("overall");
@@ -75,6 +82,8 @@ function askForToken() {
   byId("token-said").textContent = token ? "That token is not accepted." : "";
   keep("");
   byId("pipelines").replaceChildren();
+  showOverview([]);
+  problemViews.clear();
   showProblems([]);
   for (const id of ["events", "dead-letters", "sign-in", "role"]) byId(id).hidden = true;
   search = null;
@@ -89,9 +98,12 @@ function noAnswer(why) {
   const since = answeredAt ? ` for ${duration((performance.now() - answeredAt) / 1000)}` : "";
   byId("fresh").textContent = `no answer from the relay${since} (${why}); ` +
     "what is shown below is old";
-  byId("pipelines").className = byId("problems").className = "stale";
-  for (const id of ["events", "dead-letters"]) byId(id).classList.add("stale");
+  markStale(true);
+  if (asking === "reader" && token) byId("token-said").textContent = uncheckedWords(why);
 }
+const whyUnanswered = (error) => error.name === "TimeoutError" ? "it took too long" : error.message;
+const uncheckedWords = (why) => `The token could not be checked: no answer from the relay (${why}).`;
+const isRefusal = (error) => error.cause === 401 || error.cause === 403;
 const processOf = (answer) => answer.headers.get("Outrider-Process");
 // Asks again until that process answers, if one is named. Authorization is left to a proxy.
 async function request(path, { process, withToken = token, patience = PATIENCE_MS, ...options }) {
@@ -122,13 +134,15 @@ async function command(name, args, tries = 1) {
   const concernsProcess = name === "trace" || name === "resume" || (name === "pause" && !args.keep);
   const answer = await request("command", { method: "POST", patience: COMMAND_PATIENCE_MS,
     process: concernsProcess && shownProcess,
-    body: JSON.stringify({ v: 1, command: name, arguments: args }) });
+    body: JSON.stringify({ v: 1, command: name, arguments: args }) }).catch((error) => {
+    throw new Error(`no answer from the relay (${whyUnanswered(error)}).`);
+  });
   if (answer.headers.get("Content-Type") !== "application/x-ndjson") {
     throw new Error("status " + answer.status);
   }
   // A letter's number may have 63 bits, and as a JavaScript number could name another letter.
   const lines = (await answer.text()).split("\n").filter(Boolean).map((line) =>
-    JSON.parse(line.replace(/"(number|next)":(\d+)/g, '"$1":"$2"')));
+    JSON.parse(line.replace(/"(number|next|behind)":(\d+)/g, '"$1":"$2"')));
   const { result, error, progress = {} } = lines.at(-1) || {};
   if (result) return { result, rows: lines.map((line) => line.row).filter(Boolean) };
   if (error?.code === "STANDBY" && tries < TRIES_MAX) return command(name, args, tries + 1);
@@ -136,8 +150,11 @@ async function command(name, args, tries = 1) {
   const why = progress.waiting ? ` (${progress.waiting})` : "";
   throw Object.assign(new Error(`The relay has not finished yet${why}.`), { progress });
 }
+let pollsBegun = 0;
+let pollShown = 0;          // An action asks out of turn, and an older answer must not follow.
 async function poll() {
   const asked = token;
+  const turn = ++pollsBegun;
   try {
     const { json: status, process } = await getStatus();
     const { json: rights } = await get("access");
@@ -149,16 +166,16 @@ async function poll() {
     }
     const history = await get("history?after=" + historyUntil, { process });
     if (history.process === shownProcess) remember(history.json);
-    if (asked !== token) return;
+    if (asked !== token || turn < pollShown) return;
+    pollShown = turn;
     if (asking === "reader") ask(null);
     if (rights.admin !== access.admin) forgetLetters();
     access = rights;
     show(status);
     showRecent(status, recent.events);
   } catch (error) {
-    if (asked !== token) return;
-    if (error.cause === 401 || error.cause === 403) askForToken();
-    else noAnswer(error.name === "TimeoutError" ? "it took too long" : error.message);
+    if (asked !== token || turn < pollShown) return;
+    if (isRefusal(error)) askForToken(); else noAnswer(whyUnanswered(error));
   }
 }
 async function pollForEver() {
@@ -168,11 +185,18 @@ async function pollForEver() {
 byId("token-form").addEventListener("submit", async (event) => {
   event.preventDefault();
   const given = byId("token").value.trim();
+  let accepted = /^[!-~]+$/.test(given);
+  try {
+    // A mistyped admin token must not replace the reader's.
+    if (asking === "admin") accepted &&= (await get("access", { withToken: given })).json.admin;
+  } catch (error) {
+    accepted = false;
+    if (!isRefusal(error)) {
+      byId("token-said").textContent = uncheckedWords(whyUnanswered(error));
+      return;
+    }
+  }
   byId("token").value = "";
-  // A mistyped admin token must not replace the reader's.
-  const accepted = /^[!-~]+$/.test(given) &&
-    (asking !== "admin" ||
-     await get("access", { withToken: given }).then(({ json }) => json.admin, () => false));
   if (!accepted) {
     byId("token-said").textContent = "That token is not accepted.";
     return;
@@ -182,7 +206,7 @@ byId("token-form").addEventListener("submit", async (event) => {
   poll();
 });
 byId("sign-in").addEventListener("click", () => ask("admin"));
-byId("token-cancel").addEventListener("click", () => ask(null));
+byId("token-cancel").addEventListener("click", () => { ask(null); byId("sign-in").focus(); });
 byId("forget").addEventListener("click", () => { keep(""); forgetLetters(); poll(); });
 byId("forget").hidden = !token;
 pollForEver();
