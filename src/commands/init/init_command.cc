@@ -1,6 +1,7 @@
 #include "commands/init/init_command.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cstdio>
@@ -15,6 +16,7 @@
 #include "commands/init/init_failover.h"
 #include "commands/init/init_migration.h"
 #include "commands/init/init_notice.h"
+#include "commands/init/init_steps.h"
 #include "commands/init/init_targets.h"
 #include "commands/init/next_steps.h"
 #include "commands/init/setup_questions.h"
@@ -40,7 +42,6 @@
 #include "postgres/schema/emit_settings.h"
 #include "postgres/schema/init_all_tables.h"
 #include "postgres/schema/init_helpers.h"
-#include "postgres/schema/init_index.h"
 #include "postgres/schema/init_matches.h"
 #include "postgres/schema/init_polling.h"
 #include "postgres/schema/init_receipts.h"
@@ -55,10 +56,10 @@ namespace {
 
 constexpr char kChangeOverFirst[] = "\nBefore the first start: outrider change-over --to wal\n";
 
+constexpr char kEndOfPlan[] =
+    "\nThe database was not changed. Add --apply to do this, or --sql to see the statements.\n";
+
 constexpr char kName[] = "outrider_init";
-/// Just below kStatementTimeout, so that the server's refusal is heard.
-constexpr char kSlotPatience[] = "SET LOCAL lock_timeout = '55s'; ";
-constexpr char kNoPrivilege[] = "42501";
 constexpr char kPollingOffer[] =
     "poll the table, which needs no restart: add --set source.mode=polling";
 
@@ -66,6 +67,9 @@ void warn_from_init(const std::string& message, const std::string& hint) {
   std::fflush(stdout);
   std::fprintf(stderr, "outrider: warning: %s\n  hint: %s\n", message.c_str(), hint.c_str());
 }
+
+/// Makes a line a comment in a script.
+const char* prefix_of(const InitFlags& flags) { return flags.prints_sql ? "-- " : ""; }
 
 InitRun run_of(const InitFlags& flags) {
   return {flags.apply && std::ranges::count(flags.with, "emit") > 0, flags.write_config};
@@ -87,177 +91,6 @@ Error with_administrator_hint(Error error, const InitFlags& flags) {
   }
   return error;
 }
-
-struct Step {
-  InitStatement statement;
-  bool is_there = false;
-};
-
-Result<std::vector<Step>> plan_steps(SqlSession& session, const PipelineConfig& pipeline,
-                                     const InitOptions& options) {
-  OUTRIDER_TRY(std::vector<InitStatement> statements, init_statements(pipeline, options));
-  std::vector<Step> steps;
-  for (InitStatement& statement : statements) {
-    QueryResult rows;
-    if (!statement.present.empty()) {
-      OUTRIDER_TRY(rows, session.query(statement.present));
-    }
-    steps.push_back({std::move(statement), !rows.rows.empty()});
-  }
-  return steps;
-}
-
-/// Runs statements in order, and says what each did, once: a transaction may have to be repeated.
-class StepRunner {
- public:
-  StepRunner(SqlSession& session, const ServerFacts& facts, const InitFlags& flags,
-             std::size_t total)
-      : session_(session), facts_(facts), flags_(flags), total_(total) {}
-
-  Result<> run(const Step& step, std::size_t number) {
-    const bool is_new = number > told_;
-    if (is_new && !std::exchange(line_open_, true)) {
-      std::printf("[%zu/%zu] %s ... ", number, total_, step.statement.purpose.c_str());
-      std::fflush(stdout);
-    }
-    OUTRIDER_TRY(const char* outcome, step.is_there ? "already there" : attempt(step.statement));
-    if (!is_new) return {};
-    std::printf("%s\n", outcome);
-    std::fflush(stdout);
-    told_ = number;
-    line_open_ = false;
-    return {};
-  }
-
-  void restart() {
-    left_.clear();
-    refusal_.reset();
-    extra_refused_ = false;
-  }
-
-  /// Prints what an administrator has to run. Fails if the server has refused a statement.
-  Result<> hand_over(const PipelineConfig& pipeline) {
-    if (left_.empty()) return {};
-    if (has_left_slot_) left_ += psql_text(finish_setup_statement(pipeline, facts_.rule));
-    std::printf(
-        "\n-- For an administrator, to run with psql in database %s:\n\\set ON_ERROR_STOP "
-        "on\n%s\n-- End of the administrator's statements.\n",
-        as_comment_text(quote_always(facts_.database)).c_str(), left_.c_str());
-    std::fflush(stdout);
-    if (!refusal_) return {};
-    refusal_->hint = "role \"" + facts_.role +
-                     "\" has done what it may: have an administrator run the statements above, "
-                     "then run this command again; or give an administrator's connection as --dsn";
-    return fail(*refusal_);
-  }
-
-  bool has_made_slot() const { return has_made_slot_; }
-
-  /// The step that was under way is not tried again as it is.
-  void give_up() {
-    if (std::exchange(line_open_, false)) std::printf("failed\n");
-    std::fflush(stdout);
-  }
-
- private:
-  /// Returns the outcome to print. A statement that lacks a privilege is undone by itself.
-  Result<const char*> attempt(const InitStatement& statement) {
-    const InitPart part = statement.part;
-    // A slot must not be older than its publication.
-    if (part == InitPart::slot && refusal_) {
-      return facts_.may_replicate ? "postponed" : leave(statement);
-    }
-    // These would do nothing, and not fail, while their table is left to the administrator.
-    const bool unchecked = part == InitPart::table && statement.present.empty();
-    if (refusal_ && (unchecked || part == InitPart::ownership)) return leave(statement);
-    if (statement.is_extra && extra_refused_) return leave(statement);
-    if (!statement.alone) OUTRIDER_TRY(session_.query("SAVEPOINT step"));
-    Result<QueryResult> done = execute(statement);
-    const bool optional = part == InitPart::event_trigger;
-    // Without the privilege these only warn.
-    if (done && (optional || part == InitPart::grant || part == InitPart::app_grant)) {
-      OUTRIDER_TRY(done, session_.query(statement.present));
-      if (done->rows.empty()) return optional ? kSkipped : leave(statement);
-    }
-    // Without a row, somebody else has made the slot since the steps were planned.
-    has_made_slot_ |= done && part == InitPart::slot && !done->rows.empty();
-    if (done) return "done";
-    if (!is_for_administrator(done.error().code, part)) return fail(explain(done.error(), part));
-    if (!statement.alone) OUTRIDER_TRY(session_.query("ROLLBACK TO step"));
-    if (optional) return kSkipped;
-    // This role cannot see whether an administrator has done it, so it must not fail each time.
-    if (part == InitPart::registration && !refusal_) {
-      return "kept as it is: this role may not change receipts, and outrider doctor shows them";
-    }
-    if (!statement.installed.empty() && flags_.only.empty()) {
-      OUTRIDER_TRY(const QueryResult rows, session_.query(statement.installed));
-      if (!rows.rows.empty()) return keep(statement);
-    }
-    extra_refused_ |= statement.is_extra && !refusal_;
-    if (!refusal_ && !statement.is_extra) refusal_ = done.error();
-    return leave(statement);
-  }
-
-  /// A helper that lacks later additions still does what it did, so that is no failure.
-  Result<const char*> keep(const InitStatement& statement) {
-    if (!statement.additions.empty()) {
-      OUTRIDER_TRY(const QueryResult rows, session_.query(statement.additions));
-      if (rows.rows.empty()) return leave(statement);
-    }
-    return "kept as it is: this role may not replace it";
-  }
-
-  /// Whether a privilege is missing, or a role, table, schema or function that was left before.
-  bool is_for_administrator(const std::string& code, InitPart part) const {
-    if (code == kNoPrivilege) return part != InitPart::slot || !facts_.may_replicate;
-    return refusal_ && ((code == "42704" && part != InitPart::app_grant) || code == "42P01" ||
-                        code == "3F000" || code == "42883");
-  }
-
-  const char* leave(const InitStatement& statement) {
-    left_ += psql_text(statement);
-    has_left_slot_ |= statement.part == InitPart::slot;
-    if (statement.part == InitPart::role) {
-      left_ += "-- Then run: \\password " + as_comment_text(quote_identifier(flags_.role)) + "\n";
-    }
-    return "left for an administrator";
-  }
-
-  Result<QueryResult> execute(const InitStatement& statement) {
-    // A new slot waits for the transactions that are open, but nobody waits for it.
-    if (statement.part == InitPart::slot) return session_.query(kSlotPatience + statement.sql);
-    if (statement.index_steps.empty()) return session_.query(statement.sql);
-    OUTRIDER_TRY(build_index(session_, statement));
-    return QueryResult();
-  }
-
-  Error explain(Error error, InitPart part) const {
-    if (part == InitPart::slot &&
-        is_plugin_unavailable(error.code, error.message, Plugin::wal2json)) {
-      error.kind = ErrorKind::configuration;
-      error.hint = "install and allow wal2json on the server, or set source.plugin: pgoutput";
-    } else if (error.code == "42704" && (part == InitPart::grant || part == InitPart::ownership)) {
-      error.hint = "create the relay's role first, name it with --role, or pass --role ''";
-    } else if (error.code == "42704" && !flags_.app_role.empty()) {
-      error.hint = "--app-role names the role that the application has: create it first";
-    }
-    return error;
-  }
-
-  static constexpr const char* kSkipped = "skipped: this role may not install it";
-
-  SqlSession& session_;
-  const ServerFacts& facts_;
-  const InitFlags& flags_;
-  const std::size_t total_;
-  std::size_t told_ = 0;  ///< The last step whose outcome is printed.
-  bool line_open_ = false;
-  bool has_made_slot_ = false;
-  bool has_left_slot_ = false;
-  std::string left_;              ///< The psql script for an administrator.
-  std::optional<Error> refusal_;  ///< Of the first statement in it that failed.
-  bool extra_refused_ = false;    ///< An extra was refused, and later extras build on it.
-};
 
 /// What run would decide about the slot. Tables that are missing get a layout that suits both
 /// plugins. `plan` names a plugin even where that cannot be used.
@@ -324,23 +157,20 @@ Result<Neighbours> survey(SqlSession& session, const ServerFacts& facts,
                            facts.version_num, pipeline, planned);
 }
 
-/// Says whom the additions will affect, and prints the heading of the steps.
-Result<Neighbours> announce(SqlSession& session, const ServerFacts& facts,
-                            const PipelineConfig& pipeline, const ReceiptPlan& receipts,
-                            const std::vector<Step>& steps) {
-  std::vector<InitStatement> adding;
-  for (const Step& step : steps) {
-    if (!step.is_there) adding.push_back(step.statement);
-  }
-  OUTRIDER_TRY(Neighbours neighbours, survey(session, facts, pipeline, adding));
+/// Says whom the additions will affect. It is empty, or ends with an empty line.
+std::string notice_of(const Neighbours* neighbours, const PipelineConfig& pipeline,
+                      const ReceiptPlan& receipts, const std::vector<InitStatement>& adding) {
   // Each paragraph of a notice begins with an empty line.
   const std::string notice =
-      receipts_notice("", receipts) + init_notice("", &neighbours, pipeline, adding);
-  if (!notice.empty()) std::printf("%s\n", notice.substr(1).c_str());
-  std::printf("init adds%s to database \"%s\"%s\n", adding.empty() ? " nothing" : "",
-              facts.database.c_str(), adding.empty() ? "." : ":");
-  return neighbours;
+      receipts_notice("", receipts) + init_notice("", neighbours, pipeline, adding);
+  return notice.empty() ? notice : notice.substr(1) + "\n";
 }
+
+/// What has become of one pipeline.
+struct Prepared {
+  std::string advice;  ///< To print after all the rest.
+  bool has_news = true;  ///< If not, one line has said that all is there.
+};
 
 Result<> check_wal_level_or_offer_polling(const ServerFacts& facts) {
   Result<> checked = check_wal_level(facts);
@@ -371,9 +201,9 @@ Result<> check_existing_tables(PipelineConfig pipeline, const ServerFacts& facts
 }
 
 /// `usable` is the outcome of plan_slot().
-Result<> check_steps(const std::vector<Step>& steps, const PipelineConfig& pipeline,
+Result<> check_steps(const std::vector<InitStep>& steps, const PipelineConfig& pipeline,
                      const ServerFacts& facts, const Result<>& usable) {
-  for (const Step& step : steps) {
+  for (const InitStep& step : steps) {
     const InitPart part = step.statement.part;
     if (!step.is_there &&
         (part == InitPart::publication || part == InitPart::all_tables || part == InitPart::slot)) {
@@ -395,17 +225,17 @@ Result<> check_steps(const std::vector<Step>& steps, const PipelineConfig& pipel
   return {};
 }
 
-/// Returns advice to print after all the rest. `is_first`: no set-up was ever finished.
-Result<std::string> apply(SqlSession& session, const PipelineConfig& pipeline, InitOptions options,
+/// `is_first`: no set-up was ever finished.
+Result<Prepared> apply(SqlSession& session, const PipelineConfig& pipeline, InitOptions options,
                           const ServerFacts& facts, const InitFlags& flags, bool is_first = false) {
   StartPlan plan;
   const Result<> usable = plan_slot(pipeline, facts, plan);
   options.plugin = facts.may_replicate ? plan.plugin : plugin_for_script(pipeline, facts);
-  OUTRIDER_TRY(std::vector<Step> steps, plan_steps(session, pipeline, options));
+  OUTRIDER_TRY(std::vector<InitStep> steps, plan_steps(&session, pipeline, options));
   OUTRIDER_TRY(check_steps(steps, pipeline, facts, usable));
-  OUTRIDER_TRY(const Neighbours before,
-               announce(session, facts, pipeline, options.receipts, steps));
-  StepRunner runner(session, facts, flags, steps.size());
+  const std::vector<InitStatement> adding = missing_statements(steps);
+  OUTRIDER_TRY(const Neighbours before, survey(session, facts, pipeline, adding));
+  StepRunner runner(session, facts, flags, notice_of(&before, pipeline, options.receipts, adding));
   std::size_t index = 0;
   bool commits = false;
   Result<> done = session.change_schema([&]() -> Result<> {
@@ -418,20 +248,20 @@ Result<std::string> apply(SqlSession& session, const PipelineConfig& pipeline, I
     return {};
   });
   if (!done) {
-    runner.give_up();
+    runner.end_list();
     if (!commits) std::printf("rolled back: nothing was changed\n");
     return fail(std::move(done).error());
   }
   for (; done && index < steps.size(); ++index) done = runner.run(steps[index], index + 1);
-  runner.give_up();
+  runner.end_list();
   if (!done && plan.fallback_plugin &&
       is_plugin_unavailable(done.error().code, done.error().message, plan.plugin)) {
     std::printf("the server does not have or allow wal2json: the slot is made with pgoutput\n");
     OUTRIDER_TRY(plan_slot(pipeline, facts, plan, plan.fallback_plugin));
     options.plugin = plan.plugin;
-    OUTRIDER_TRY(steps, plan_steps(session, pipeline, options));
+    OUTRIDER_TRY(steps, plan_steps(&session, pipeline, options));
     done = runner.run(steps.back(), steps.size());
-    runner.give_up();
+    runner.end_list();
   }
   OUTRIDER_TRY(done ? runner.hand_over(pipeline) : done);
   if (is_first) {
@@ -448,28 +278,32 @@ Result<std::string> apply(SqlSession& session, const PipelineConfig& pipeline, I
                      "nothing needs to be done: they begin when the relay next starts");
     }
   }
+  if (!runner.has_told()) {
+    print_nothing_to_add(facts.database);
+    return Prepared{"", false};
+  }
   // All is there by now, so a failure to look again is not one of init.
   const Neighbours after = survey(session, facts, pipeline, {}).value_or(before);
-  return tenant_migration_text("", pipeline, options) + init_reminder(before, after, pipeline) +
-         failover_advice("", session, pipeline, options, facts) +
-         (options.helpers_only
-              ? ""
-              : slot_advice("", pipeline, facts, plan.plugin, options.create_slot));
+  return Prepared{
+      tenant_migration_text("", pipeline, options) + init_reminder(before, after, pipeline) +
+      failover_advice("", session, pipeline, options, facts) +
+      (options.helpers_only ? ""
+                            : slot_advice("", pipeline, facts, plan.plugin, options.create_slot))};
 }
 
 /// A new slot also misses the rows that commit during its creation, so they are counted afterwards.
-Result<std::string> apply_and_count_older_rows(SqlSession& session, const PipelineConfig& pipeline,
-                                               const InitOptions& options, const ServerFacts& facts,
-                                               const InitFlags& flags, bool is_first,
-                                               std::vector<Error>& warnings) {
-  Result<std::string> advice = apply(session, pipeline, options, facts, flags, is_first);
+Result<Prepared> apply_and_count_older_rows(SqlSession& session, const PipelineConfig& pipeline,
+                                            const InitOptions& options, const ServerFacts& facts,
+                                            const InitFlags& flags, bool is_first,
+                                            std::vector<Error>& warnings) {
+  Result<Prepared> applied = apply(session, pipeline, options, facts, flags, is_first);
   // The rows are the subject of a question then, now or in the next run.
-  if (!advice && is_first) return advice;
+  if (!applied && is_first) return applied;
   ServerFacts after;
   if (!read_catalogue(session, pipeline, after)) after = facts;
   after.slot.reset();
   warn_of_older_rows(session, pipeline, after, run_of(flags), warnings);
-  return advice;
+  return applied;
 }
 
 /// A slot ends polling, and does not see what polling has left.
@@ -505,20 +339,34 @@ Result<bool> lacks_version(SqlSession& session) {
   return version.rows.empty();
 }
 
-/// `session` is null if there is no database to look at.
-Result<> print_script(const PipelineConfig& pipeline, const InitOptions& options,
-                      SqlSession* session, const ServerFacts& facts) {
-  OUTRIDER_TRY(const std::vector<InitStatement> statements, init_statements(pipeline, options));
-  Neighbours neighbours;
+/// Prints the script, or else the plan. `session` is null if there is no database to look at.
+/// `advice` is what else there is to say if anything is to be added.
+Result<Prepared> show(const PipelineConfig& pipeline, const InitOptions& options,
+                      SqlSession* session, const ServerFacts& facts, const InitFlags& flags,
+                      std::string advice = {}) {
+  // A script has every statement, since it may be run on another database.
+  OUTRIDER_TRY(const std::vector<InitStep> steps,
+               plan_steps(flags.prints_sql ? nullptr : session, pipeline, options));
+  const std::vector<InitStatement> adding = missing_statements(steps);
+  if (adding.empty() && !flags.prints_sql) {
+    print_nothing_to_add(facts.database);
+    return Prepared{"", false};
+  }
+  Neighbours surveyed;
   if (session != nullptr) {
-    OUTRIDER_TRY(neighbours, survey(*session, facts, pipeline, statements));
+    OUTRIDER_TRY(surveyed, survey(*session, facts, pipeline, adding));
+  }
+  const Neighbours* const neighbours = session != nullptr ? &surveyed : nullptr;
+  if (!flags.prints_sql) {
+    std::fputs(notice_of(neighbours, pipeline, options.receipts, adding).c_str(), stdout);
+    print_init_plan(steps, facts.database);
+    return Prepared{std::move(advice)};
   }
   const std::string notice =
-      receipts_notice("-- ", options.receipts) +
-      init_notice("-- ", session != nullptr ? &neighbours : nullptr, pipeline, statements);
+      receipts_notice("-- ", options.receipts) + init_notice("-- ", neighbours, pipeline, adding);
   OUTRIDER_TRY(const std::string script, init_sql(pipeline, options, notice));
   std::fputs(script.c_str(), stdout);
-  return {};
+  return Prepared{std::move(advice)};
 }
 
 Result<std::unique_ptr<SqlSession>> open_session(const InitTarget& target, const InitFlags& flags) {
@@ -553,22 +401,17 @@ void warn_of_slots(const InitTarget& target, ServerFacts& facts) {
   }
 }
 
-void print_wal_level_advice(const PipelineConfig& pipeline, const ServerFacts& facts) {
+Result<Prepared> show_whole(SqlSession& session, const PipelineConfig& pipeline,
+                            InitOptions options, const ServerFacts& facts, const InitFlags& flags) {
+  const char* const prefix = prefix_of(flags);
   if (!can_decode(facts) && pipeline.source.mode != SourceMode::polling) {
-    std::printf("-- wal_level is '%s' on this server. First %s.\n", facts.wal_level.c_str(),
-                check_wal_level(facts).error().hint.c_str());
-    std::printf("-- Or %s\n", kPollingOffer);
+    fmt::print("{0}wal_level is '{1}' on this server. First {2}.\n{0}Or {3}\n", prefix,
+               facts.wal_level, check_wal_level(facts).error().hint, kPollingOffer);
   }
-}
-
-/// Returns advice to print after all the rest.
-Result<std::string> print_whole_script(SqlSession& session, const PipelineConfig& pipeline,
-                                       InitOptions options, const ServerFacts& facts) {
-  print_wal_level_advice(pipeline, facts);
   options.plugin = plugin_for_script(pipeline, facts);
-  OUTRIDER_TRY(print_script(pipeline, options, &session, facts));
-  return failover_advice("-- ", session, pipeline, options, facts) +
-         slot_advice("-- ", pipeline, facts, options.plugin, options.create_slot);
+  return show(pipeline, options, &session, facts, flags,
+              failover_advice(prefix, session, pipeline, options, facts) +
+                  slot_advice(prefix, pipeline, facts, options.plugin, options.create_slot));
 }
 
 /// Not even a script is printed, since it would change what the owner reads.
@@ -579,16 +422,16 @@ Result<> check_is_owner(SqlSession& session, const PipelineConfig& pipeline,
   return owner.refusal ? fail(*owner.refusal) : Result<>();
 }
 
-/// Prints or applies what one pipeline needs. Returns advice to print after all the rest.
-Result<std::string> prepare(const InitTarget& target, InitOptions options, const InitFlags& flags,
-                            std::vector<Error>& warnings) {
+/// Prints or applies what one pipeline needs.
+Result<Prepared> prepare(const InitTarget& target, InitOptions options, const InitFlags& flags,
+                         std::vector<Error>& warnings) {
   PipelineConfig pipeline = target.pipeline;
   options.all_tables = flags.all_tables && suits_all_tables(pipeline);
   if (target.conninfo.empty() && !flags.apply) {
     if (options.all_tables) OUTRIDER_TRY(check_all_tables(pipeline.source, {}));
     options.receipts = plan_receipts(pipeline, options);
-    OUTRIDER_TRY(print_script(pipeline, options, nullptr, {}));
-    return options.helpers_only ? "" : slot_advice("-- ", pipeline, {}, options.plugin, true);
+    const std::string advice = slot_advice(prefix_of(flags), pipeline, {}, options.plugin, true);
+    return show(pipeline, options, nullptr, {}, flags, options.helpers_only ? "" : advice);
   }
   OUTRIDER_TRY(const std::unique_ptr<SqlSession> session, open_session(target, flags));
   ServerFacts facts;
@@ -611,8 +454,7 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
       OUTRIDER_TRY(ask_about_added_messages(*session, pipeline, facts, options, run_of(flags)));
     }
     if (flags.apply) return apply(*session, pipeline, options, facts, flags);
-    OUTRIDER_TRY(print_script(pipeline, options, session.get(), facts));
-    return std::string();
+    return show(pipeline, options, session.get(), facts, flags);
   }
   if (Result<> intended = check_intended_target(*session, pipeline, facts); !intended) {
     if (flags.apply) return fail(std::move(intended).error());
@@ -636,8 +478,9 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
   OUTRIDER_TRY(ask(*session, pipeline, facts, options, run_of(flags)));
   if (polled) {
     options.create_slot = false;
-    std::printf(
-        "-- The table is set up for polling: its slot is left to outrider change-over --to wal.\n");
+    fmt::print(
+        "{}The table is set up for polling: its slot is left to outrider change-over --to wal.\n",
+        prefix_of(flags));
   } else {
     warn_of_other_outboxes(*session, pipeline, facts, run_of(flags), warnings);
     if (flags.apply && (is_first || !facts.slot) && pipeline.source.mode == SourceMode::wal) {
@@ -646,9 +489,10 @@ Result<std::string> prepare(const InitTarget& target, InitOptions options, const
     }
     warn_of_older_rows(*session, pipeline, facts, run_of(flags), warnings);
   }
-  if (!flags.apply) return print_whole_script(*session, pipeline, options, facts);
-  OUTRIDER_TRY(const std::string advice, apply(*session, pipeline, options, facts, flags));
-  return polled && !facts.slot ? advice + kChangeOverFirst : advice;
+  if (!flags.apply) return show_whole(*session, pipeline, options, facts, flags);
+  OUTRIDER_TRY(Prepared applied, apply(*session, pipeline, options, facts, flags));
+  if (polled && !facts.slot) applied.advice += kChangeOverFirst;
+  return applied;
 }
 
 Error naming_pipeline(Error error, const InitTarget& target, std::size_t targets) {
@@ -667,7 +511,7 @@ Result<> check_targets(const std::vector<InitTarget>& targets, const InitOptions
     if (auto statements = init_statements(target.pipeline, options); !statements) {
       return fail(naming_pipeline(std::move(statements).error(), target, targets.size()));
     }
-    if (!flags.apply && as_comment_text(target.database) != target.database) {
+    if (flags.prints_sql && as_comment_text(target.database) != target.database) {
       return fail(ErrorKind::configuration,
                   "psql cannot connect to a database whose name has a line break",
                   "use --apply, or print each pipeline's script with --pipeline");
@@ -705,31 +549,33 @@ Result<> check_targets(const std::vector<InitTarget>& targets, const InitOptions
 Result<> prepare_all(const std::vector<InitTarget>& targets, const InitOptions& options,
                      const InitFlags& flags, bool file_is_new, std::vector<Error>& warnings) {
   std::string advice;
+  bool has_news = file_is_new;
   std::optional<Error> failure;
   for (const InitTarget& target : targets) {
     if (targets.size() > 1) {
       std::printf("%s%spipeline \"%s\"\n", &target == &targets.front() ? "" : "\n",
-                  flags.apply ? "" : "-- ", target.pipeline.name.c_str());
+                  prefix_of(flags), target.pipeline.name.c_str());
     }
-    if (!flags.apply && !target.database.empty()) {
+    if (flags.prints_sql && !target.database.empty()) {
       std::printf("\\connect -reuse-previous=on %s\n", quote_always(target.database).c_str());
     }
-    Result<std::string> done = prepare(target, options, flags, warnings);
-    advice += done.value_or("");
+    Result<Prepared> done = prepare(target, options, flags, warnings);
+    if (done) advice += done->advice;
+    has_news |= done && done->has_news;
     if (!done) failure = naming_pipeline(std::move(done).error(), target, targets.size());
     // The administrator gets the statements of all pipelines at once.
-    if (failure && failure->code != kNoPrivilege) break;
+    if (failure && failure->code != kInitLacksPrivilege) break;
   }
   if (failure) return fail(std::move(*failure));
-  if (!flags.write_config.empty()) {
-    std::printf("%sconfiguration %s ... %s\n", flags.apply ? "" : "-- ",
-                as_comment_text(flags.write_config).c_str(),
-                file_is_new ? "written" : "already there");
+  if (file_is_new) {
+    fmt::print("{}configuration {} ... written\n", prefix_of(flags),
+               as_comment_text(flags.write_config));
   }
-  if (flags.apply && !options.helpers_only) {
+  if (has_news && flags.apply && !options.helpers_only) {
     std::fputs(next_steps_text(targets, flags, options).c_str(), stdout);
   }
   std::fputs(advice.c_str(), stdout);
+  if (has_news && !flags.apply && !flags.prints_sql) std::fputs(kEndOfPlan, stdout);
   if (std::ranges::any_of(targets, needs_message_functions, &InitTarget::pipeline)) return {};
   const PipelineConfig& first = targets.front().pipeline;
   if (const auto skipped = skipped_messages_warning(options.helpers.contains("messages"),
@@ -783,6 +629,8 @@ std::string role_for_connector(const PipelineConfig& pipeline, const InitOptions
 }  // namespace
 
 Result<> init_command(LoadRequest request, InitFlags flags) {
+  // Output that goes to a file or a program is taken for a script.
+  flags.prints_sql |= !flags.apply && isatty(STDOUT_FILENO) != 1;
   InitOptions options;
   options.role = flags.role;
   options.event_trigger = !flags.no_event_trigger;

@@ -1,4 +1,4 @@
-// `outrider init`: print the SQL that prepares a database for the relay, or apply it.
+// `outrider init`: show the plan or the SQL that prepares a database for the relay, or apply it.
 //
 // Printing connects only when a dsn is known, to choose the plugin and learn the database's name.
 // Applying looks first what is there, then tries the rest in one transaction; only the slot and
@@ -25,6 +25,7 @@ struct InitFlags {
   std::string publication;
   std::vector<std::string> tables;
   bool apply = false;
+  bool prints_sql = false;  ///< A script for psql, in place of the plan.
   bool migration = false;  ///< Print plain SQL for a migration tool.
   bool no_event_trigger = false;
   bool all_tables = false;

@@ -21,7 +21,7 @@ void add_init_row_flags(CLI::App& init, InitFlags& flags) {
 
 void add_init(CLI::App& app, CommandLine& line) {
   CLI::App* init =
-      app.add_subcommand("init", "print or apply the SQL that prepares a database for the relay");
+      app.add_subcommand("init", "prepare a database for the relay, or show what that takes");
   auto& flags = line.add_own_flags<InitFlags>();
   add_config_flags(*init, line.flags);
   add_connector_flags(*init, line.flags);
@@ -35,7 +35,10 @@ void add_init(CLI::App& app, CommandLine& line) {
                    "publication name (default: source.publication)");
   init->add_option("--table", flags.tables,
                    "outbox table or pattern, overriding outbox.tables (may be repeated)");
-  init->add_flag("--apply", flags.apply, "run the statements instead of printing them");
+  init->add_flag("--apply", flags.apply, "do it; otherwise only show the plan");
+  init->add_flag("--sql", flags.prints_sql,
+                 "print the whole SQL for psql (the default if the output is no terminal)")
+      ->excludes("--apply");
   init->add_flag("--failover", flags.failover,
                  "create a failover slot (PostgreSQL 17 and later), as source.failover_slot does");
   init->add_flag("--no-failover", flags.no_failover, "create an ordinary slot on any server")
@@ -61,8 +64,8 @@ void add_init(CLI::App& app, CommandLine& line) {
       ->excludes("--config", "--debezium", "--only");
   init->add_flag("--migration", flags.migration,
                  "print plain SQL that installs or upgrades the schema, for a migration tool")
-      ->excludes("--apply", "--write-config");
-  line.add_example(*init, "Print the SQL, and change nothing.",
+      ->excludes("--apply", "--sql", "--write-config");
+  line.add_example(*init, "Show the plan, and change nothing.",
                    "init --dsn 'host=db.internal dbname=shop user=postgres'");
   line.add_example(
       *init, "Prepare the database, install outrider.emit(), and write a configuration file.",

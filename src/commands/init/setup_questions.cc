@@ -181,9 +181,25 @@ class SetupQuestions {
   }
 
   const OutboxFacts* table_with_rows() const {
-    const auto table = std::ranges::find_if(
-        facts_.tables, [this](const OutboxFacts& each) { return may_have_rows(each); });
+    const std::set<std::string> unused = tables_without_pages();
+    const auto table = std::ranges::find_if(facts_.tables, [&](const OutboxFacts& each) {
+      return !unused.contains(each.oid) && may_have_rows(each);
+    });
     return table == facts_.tables.end() ? nullptr : &*table;
+  }
+
+  /// One statement rules out the new outboxes of hundreds of tenants. If it fails, none is.
+  std::set<std::string> tables_without_pages() const {
+    const QueryResult rows = brief_look(
+        session_, fmt::format(R"(SELECT outbox FROM unnest('{{{}}}'::oid[]) outbox
+WHERE NOT EXISTS (
+  SELECT FROM unnest({}) member
+  WHERE (pg_relation_size(member) = 0
+    AND (SELECT relkind IN ('r', 'p') FROM pg_class WHERE oid = member)) IS NOT TRUE))",
+                              join(facts_.tables, ",", &OutboxFacts::oid), table_tree_sql("outbox")));
+    std::set<std::string> oids;
+    for (std::size_t row = 0; row < rows.rows.size(); ++row) oids.insert(rows.text(row, "outbox"));
+    return oids;
   }
 
   /// If the role cannot see the rows, the size decides, and for a locked table the statistics.

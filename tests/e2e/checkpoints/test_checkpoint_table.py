@@ -162,9 +162,9 @@ def test_init_prepares_another_database_for_a_role_that_may_create_nothing(rig):
         assert refused_start(rig) == EXIT_CONFIGURATION
         assert "outrider sql checkpoints" in rig.relay.log_text()
         install = ("init", "--only", "checkpoints", "--role", role, "--apply")
-        for outcome in ("done", "already there"):
+        for steps in (2, 0):
             done = outrider(rig, *install, "--dsn", rig.cluster.dsn(elsewhere))
-            assert done.stdout.count(f"checkpoints ... {outcome}") == 2, done.stdout + done.stderr
+            assert done.stdout.count("checkpoints ... done") == steps, done.stdout + done.stderr
         relay_one(rig)
         count = "SELECT count(*) FROM outrider.checkpoints"
         assert (rig.cluster.scalar(count, dbname=elsewhere), rig.sql(count)) == (1, [(0,)])

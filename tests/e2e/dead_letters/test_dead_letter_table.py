@@ -651,7 +651,7 @@ def test_the_file_and_init_make_the_same_and_can_be_run_again(postgres, database
                                "--slot", f"dead_{unique}"], capture_output=True, text=True,
                               check=False, env=environment())
         assert done.returncode == 0, done.stderr
-    assert "the role may write, read and delete dead letters ... already there" in done.stdout
+    assert "init adds nothing" in done.stdout
     assert catalogue(postgres, database) == by_file
     shown = subprocess.run([binary(), "init", "--dsn", postgres.dsn(database)],
                            capture_output=True, text=True, check=True, env=environment()).stdout

@@ -45,7 +45,7 @@ def test_prepares_once_and_says_what_was_there(postgres, database, fresh, role):
     assert "source.slot: init_" in done.stdout
     again = init("--dsn", postgres.dsn(database), "--apply", "--table", "shop.outbox", *fresh)
     assert again.returncode == 0, again.stderr
-    assert again.stdout.count("... already there") == 16 and "... done" not in again.stdout
+    assert again.stdout == f'init adds nothing to database "{database}".\n'
 
 
 def test_the_relays_own_role_is_told_to_let_an_administrator_do_it(postgres, database, fresh, role):

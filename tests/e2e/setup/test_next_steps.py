@@ -20,12 +20,13 @@ def starter(postgres, database, kafka, topic):
 
 def test_a_step_is_listed_once_and_advice_ends_when_it_is_followed(starter):
     def advice():
+        starter.sql("DROP TABLE outrider.pauses")  # A run that changes nothing advises nothing.
         admin = starter.cluster.dsn(starter.database)
         done = starter.command("init", "--apply", "--dsn", admin, "--role", starter.name)
         return done.stdout.partition("\nNext:\n")[2].splitlines()
 
     told = starter.init().stdout
-    steps = re.findall(r"^\[\d+/\d+\] (.*) \.\.\. done$", told, flags=re.M)
+    steps = re.findall(r"^  (.*) \.\.\. done$", told, flags=re.M)
     assert len(steps) > 10 and not any(f" {step}\n" in told for step in steps)
     assert "RELAY_PASSWORD" not in told, "the variable is set"
 
@@ -50,4 +51,4 @@ def test_a_new_file_needs_no_option_for_automatic_repair(starter):
     starter.init()
     assert "on_missed_rows" not in starter.file.read_text()
     assert "on_missed_rows: auto" in starter.command("check-config", "--print").stdout
-    assert "outrider.yaml ... already there" in starter.init().stdout
+    assert starter.init().stdout == f'init adds nothing to database "{starter.database}".\n'

@@ -85,7 +85,7 @@ def test_a_file_is_never_overwritten(postgres, make_database, run_init, tmp_path
     postgres.psql(script, database)
     text = file.read_text()
     again = run_init(*flags, "--apply").stdout
-    assert "outrider.yaml ... already there" in again and "... done" not in again
+    assert again.startswith("init adds nothing") and len(again.splitlines()) == 1
     assert file.read_text() == text
 
 

@@ -65,7 +65,7 @@ class Team(Rig):
         """The second step. Returns the purposes of what it had to do."""
         words = ["init", "--apply", "--dsn", self.dsn(), "--role", self.role, *flags]
         told = self.tool(program or binary(), *words, "-c", self.relay.config_path)
-        return re.findall(r"^\[\d+/\d+\] (.*) \.\.\. (?!already there)", told, re.M)
+        return re.findall(r"^  (.*) \.\.\. ", told, re.M)
 
     def tool(self, *command, cwd=None, **variables):
         path = f"{self.cluster.bin_dir}:{os.environ['PATH']}"
