@@ -53,6 +53,28 @@ class HoldJob final : public LetterJob {
   bool is_told_ = false;
 };
 
+Result<SupervisedPipeline*> repairable(ControlTarget& target) {
+  if (SupervisedPipeline* const pipeline = target.for_repair()) return pipeline;
+  return fail(ErrorKind::configuration,
+              "pipeline \"" + target.name() + "\" does not read a slot within a service",
+              "give outrider repair the file and the socket of the service");
+}
+
+}  // namespace
+
+Result<std::unique_ptr<LetterJob>> make_hold_job(ControlServer& server, std::uint64_t session,
+                                                 ControlTarget& target, Now now) {
+  OUTRIDER_TRY(SupervisedPipeline* const pipeline, repairable(target));
+  OUTRIDER_TRY(pipeline->hold_for_repair());
+  return std::make_unique<HoldJob>(server, session, target, now);
+}
+
+Result<> start_for_repair(ControlTarget& target, const ControlArguments& arguments) {
+  OUTRIDER_TRY(SupervisedPipeline* const pipeline, repairable(target));
+  OUTRIDER_TRY(RepairTerms terms, repair_terms_of(arguments));
+  return pipeline->start_for_repair(std::move(terms));
+}
+
 Result<RepairTerms> repair_terms_of(ControlArguments arguments) {
   const auto take = [&arguments](const char* name) {
     const auto found = arguments.extract(name);
@@ -76,28 +98,6 @@ Result<RepairTerms> repair_terms_of(ControlArguments arguments) {
   terms.delivered_until = WallTime(std::chrono::microseconds(*until_us));
   for (std::size_t i = 0; i < tables.size(); ++i) terms.vouched[tables[i]] = doubts[i];
   return terms;
-}
-
-Result<SupervisedPipeline*> repairable(ControlTarget& target) {
-  if (SupervisedPipeline* const pipeline = target.for_repair()) return pipeline;
-  return fail(ErrorKind::configuration,
-              "pipeline \"" + target.name() + "\" does not read a slot within a service",
-              "give outrider repair the file and the socket of the service");
-}
-
-}  // namespace
-
-Result<std::unique_ptr<LetterJob>> make_hold_job(ControlServer& server, std::uint64_t session,
-                                                 ControlTarget& target, Now now) {
-  OUTRIDER_TRY(SupervisedPipeline* const pipeline, repairable(target));
-  OUTRIDER_TRY(pipeline->hold_for_repair());
-  return std::make_unique<HoldJob>(server, session, target, now);
-}
-
-Result<> start_for_repair(ControlTarget& target, const ControlArguments& arguments) {
-  OUTRIDER_TRY(SupervisedPipeline* const pipeline, repairable(target));
-  OUTRIDER_TRY(RepairTerms terms, repair_terms_of(arguments));
-  return pipeline->start_for_repair(std::move(terms));
 }
 
 ControlArguments repair_arguments(const RepairTerms& terms) {

@@ -20,5 +20,7 @@ Result<> start_for_repair(ControlTarget& target, const ControlArguments& argumen
 
 /// Returns the arguments of `repair.start`.
 ControlArguments repair_arguments(const RepairTerms& terms);
+/// Parses them.
+Result<RepairTerms> repair_terms_of(ControlArguments arguments);
 
 }  // namespace outrider
