@@ -10,7 +10,8 @@ OwnRelay::OwnRelay(PipelineConfig config, RepairTerms terms, verify::Activity& a
     : starts_(std::move(config), std::move(terms)),
       activity_(activity),
       log_(log),
-      timeout_(timeout) {}
+      timeout_(timeout),
+      made_at_(activity.now().mono) {}
 
 OwnRelay::~OwnRelay() { activity_.companion = nullptr; }
 
@@ -70,6 +71,7 @@ Result<SlotHolder::State> OwnRelay::await_stream() {
 Result<RepublishProgress> OwnRelay::republish_missing(const MissingRows& rows) {
   RepublishOrder order;
   order.missing = !rows.ignores_receipts;
+  if (order.missing) order.audit_age_max = age_of(made_at_, activity_);
   order.dry_run = rows.only_counts;
   order.table = rows.table;
   order.where = rows.where;

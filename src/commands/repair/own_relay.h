@@ -37,6 +37,7 @@ class OwnRelay final : public RepairRelay {
   verify::Activity& activity_;
   Log& log_;
   const std::chrono::seconds timeout_;
+  const MonoTime made_at_;
   std::unique_ptr<Pipeline> pipeline_;
   std::uint64_t acknowledged_ = 0;
   MonoTime progress_at_{};

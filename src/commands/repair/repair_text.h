@@ -1,6 +1,8 @@
-// What `outrider repair` prints: its plan, and the decision that it leaves to the operator.
+// RepairText has all that `outrider repair` prints: its plan, what it has sent, and the decision
+// that it leaves to the operator.
 //
-// Writes to standard output. Blocks.
+// Writes to standard output. Blocks. A function that ends the command returns its exit code. What
+// the constructor's arguments refer to must outlive it.
 #pragma once
 
 #include <cstdint>
@@ -8,41 +10,49 @@
 #include <vector>
 
 #include "base/exit_code.h"
-#include "commands/shared/losses/damage.h"
+#include "commands/repair/batches.h"
+#include "commands/repair/repair_command.h"
 #include "commands/shared/terminal/advised_commands.h"
 
 namespace outrider {
 
-struct RepairPlan {
-  std::string slot_loss;  ///< Empty if a relay has streamed since.
-  bool lacks_snapshot = false;
-  std::vector<Gap> gaps;
-  std::string unsent;           ///< The rows without a receipt, in words; empty if there are none.
-  std::string receipts_defect;  ///< Why receipts do not tell all unsent rows; or empty.
-  enum class Order : std::uint8_t {
-    recovery,  ///< The relay's recovery sends the rows, and knows exactly which the slot has.
-    ahead,     ///< They are sent before the slot is read, as far as it cannot have them.
-    late,
-  };
-  Order order = Order::late;
-  bool trusts_receipts = false;  ///< A recent row is sent again if only its receipt was lost.
-  bool allows_repeats = false;
-  bool may_be_changed = false;  ///< Any row without a receipt may be a sent one that was updated.
-  std::int64_t old_rows = 0;    ///< Those of the rows without a receipt that may be history.
-  std::string departure;        ///< What has left the tables, as a clause; or empty.
-  std::vector<std::string> undated = {};    ///< See GapFiller::list_undated().
-  std::vector<std::string> unordered = {};  ///< Tables without a column to sort their rows by.
+class RepairText {
+ public:
+  RepairText(const PipelineConfig& config, const RepairFlags& flags, const AdvisedCommands& advice)
+      : config_(config), flags_(flags), advice_(advice) {}
 
-  bool has_damage() const { return !slot_loss.empty() || !gaps.empty(); }
+  void print_heading() const;
+  /// `why` has no hint if the remedy is to adopt the server.
+  ExitCode ask_about_server(const Error& why) const;
+  static void print_other_hosts(const SlotIdentity& former, const SlotIdentity& here);
+  static ExitCode print_never_begun();
+  static void print_slot_loss(const std::string& loss);
+  static void print_new_slot();
+
+  /// Leaves out the loss of the slot, which is known and printed before any search.
+  void print_plan(const RepairFindings& found, const RepairPlan& plan) const;
+  static void print_older_rows(const UnsentRows& older, const RepairPlan& plan);
+  ExitCode print_end_of_plan(const RepairFindings& found, const UnsentRows& older) const;
+  ExitCode ask(RepairQuestion question, const RepairFindings& found) const;
+  /// For the result of the batch of suspects.
+  ExitCode ask_about_suspects(const BatchResult& result) const;
+
+  /// The name of the step that sends the batch; empty if its parts have their own.
+  static std::string step_of(const Batch& batch);
+  static void print_sent(const SentBatch& sent);
+  void print_recovery(std::uint64_t rows, std::uint64_t dead_letters) const;
+  static void print_relay(bool is_running);
+  ExitCode print_end(const std::vector<Gap>& open_gaps, const std::vector<SentBatch>& late) const;
+
+ private:
+  std::string apply_command(const std::string& allow, bool resumes) const;
+  ExitCode ask_order_or_repeats(const std::string& why) const;
+  std::string advice_on_unsent(const SentBatch& sent) const;
+  std::string advice_on_unproven(const SentBatch& sent) const;
+
+  const PipelineConfig& config_;
+  const RepairFlags& flags_;
+  const AdvisedCommands& advice_;
 };
-
-void print_repair_line(const char* label, const std::string& text);
-void print_repair_plan(const PipelineConfig& config, const RepairPlan& plan);
-
-/// Both return kExitDecision.
-ExitCode print_decision(const std::string& text);
-/// `withheld`: as in GapFiller::Outcome.
-ExitCode print_gap_decision(const std::vector<Gap>& gaps, const std::vector<std::string>& withheld,
-                            const AdvisedCommands& advice);
 
 }  // namespace outrider

@@ -28,12 +28,23 @@ Gap gap_from_status(const JsonDom& json, WallTime now) {
           .is_accepted = json["accepted"].is_true()};
 }
 
+SearchReport search_report_of(const JsonDom& json) {
+  SearchReport search{json["compared"].as_uint64().value_or(0), json["at_server"].is_true()};
+  for (const JsonDom& span : json["missing"].elements()) {
+    add_span(search.missing[span["table"].text()],
+             {parse_number(span["first"].text()).value_or(kUndated),
+              parse_number(span["last"].text()).value_or(kEndOfTime)});
+  }
+  return search;
+}
+
 RepublishProgress republish_progress_of(const JsonDom& json) {
   RepublishProgress progress;
   progress.matched = json["matched"].as_uint64();
   progress.sent = json["sent"].as_uint64().value_or(0);
   progress.delivered = json["delivered"].as_uint64().value_or(0);
   progress.refused = json["refused"].as_uint64().value_or(0);
+  if (json.has("search")) progress.search = search_report_of(json["search"]);
   if (json.has("waiting")) progress.waiting = transient(shown_text(json["waiting"].text()));
   return progress;
 }
@@ -102,15 +113,19 @@ Result<SlotHolder::State> RunningRelay::await_stream() {
 
 Result<RepublishProgress> RunningRelay::republish_missing(const MissingRows& rows) {
   ControlArguments arguments = {{"pipeline", {pipeline_.name}}};
-  if (!rows.ignores_receipts) arguments["missing"] = {"true"};
+  if (!rows.ignores_receipts) {
+    arguments["missing"] = {"true"};
+    arguments["audit_age_max_ms"] = {std::to_string(age_of(made_at_, activity_).count())};
+  }
   if (rows.only_counts) arguments["dry_run"] = {"true"};
   if (!rows.table.empty()) arguments["table"] = {rows.table};
   if (!rows.where.empty()) arguments["where"] = {rows.where};
   // The wait for the answer is outside the loop, which would keep Ctrl-C to itself.
   unblock_signals();
-  RepublishTimeout limit(activity_.now().mono, timeout_);
-  const auto check = [&](const JsonDom& json) {
-    return limit.check(republish_progress_of(json), activity_.now().mono);
+  RepublishWatch watch(activity_, timeout_);
+  const auto check = [&](const JsonDom& json) -> Result<> {
+    OUTRIDER_TRY(watch.check(republish_progress_of(json)));
+    return activity_.wait(MonoTime{});  // It only shows the progress.
   };
   OUTRIDER_TRY(const RelayReply reply,
                query_relay(socket_, "republish", arguments, MonoTime::max(), 0, check));

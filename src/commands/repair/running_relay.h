@@ -21,7 +21,8 @@ class RunningRelay final : public SlotHolder {
         pipeline_(pipeline),
         advice_(advice),
         activity_(activity),
-        timeout_(timeout) {}
+        timeout_(timeout),
+        made_at_(activity.now().mono) {}
 
   enum class Presence : std::uint8_t { absent, failed, streaming };
   /// Waits while the relay connects or recovers, since it may mend the slot by itself.
@@ -43,6 +44,7 @@ class RunningRelay final : public SlotHolder {
   const AdvisedCommands& advice_;
   verify::Activity& activity_;
   const std::chrono::seconds timeout_;
+  const MonoTime made_at_;
   JsonDom status_;  ///< Of the pipeline; null if no relay runs it.
 };
 

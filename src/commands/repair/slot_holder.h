@@ -35,7 +35,8 @@ class SlotHolder {
     std::string where = {};
     bool ignores_receipts = false;  ///< Every row that `where` selects counts as missing.
   };
-  /// `republish --missing`, which audits every table first, or else a plain `republish`.
+  /// `republish --missing`, or else a plain `republish`. The former has each table audited, unless
+  /// the relay has done that since this object was made.
   virtual Result<RepublishProgress> republish_missing(const MissingRows& rows) = 0;
 };
 
@@ -50,23 +51,28 @@ class RepairRelay : public SlotHolder {
   virtual std::uint64_t dead_letters() const = 0;
 };
 
-/// Fails once a republish has waited for `timeout`, on some trouble or for acknowledgements.
-class RepublishTimeout {
+/// Shows the progress of a republish. It fails once that has waited for `timeout`, on some trouble
+/// or for acknowledgements. A comparison may take any time.
+class RepublishWatch {
  public:
-  RepublishTimeout(MonoTime now, std::chrono::seconds timeout)
-      : timeout_(timeout), progress_at_(now) {}
+  RepublishWatch(verify::Activity& activity, std::chrono::seconds timeout)
+      : activity_(activity), timeout_(timeout), progress_at_(activity.now().mono) {}
 
-  Result<> check(const RepublishProgress& progress, MonoTime now);
+  Result<> check(const RepublishProgress& progress);
 
  private:
+  verify::Activity& activity_;
   std::chrono::seconds timeout_;
   MonoTime progress_at_;
-  std::uint64_t settled_ = 0;
+  std::uint64_t done_ = 0;  ///< The rows that are compared or settled.
 };
 
 /// Turns a republish until it is done, or times out.
 Result<RepublishProgress> run_republish(Republish& republish, verify::Activity& activity,
                                         std::chrono::seconds timeout);
+
+/// The value of RepublishOrder::audit_age_max that accepts an audit which began after `since`.
+std::chrono::milliseconds age_of(MonoTime since, const verify::Activity& activity);
 
 Result<> rest_for(verify::Activity& activity, std::chrono::milliseconds time);
 

@@ -72,6 +72,7 @@ std::string CatalogState::encode() const {
   write_nested(json, "owner", owner);
   if (!slot_kind.empty()) json.name("slot_kind").text(slot_kind);
   if (!slot_note.empty()) json.name("slot_note").text(slot_note);
+  if (slot_xmin != 0) json.name("slot_xmin").number(std::uint64_t{slot_xmin});
   return json.close_object().json() == "{}" ? "" : json.json();
 }
 
@@ -84,6 +85,7 @@ CatalogState CatalogState::decode(std::string_view text) {
   state.owner = read_nested(text, "owner");
   state.slot_kind = json["slot_kind"].text();
   state.slot_note = json["slot_note"].text();
+  state.slot_xmin = static_cast<std::uint32_t>(json["slot_xmin"].as_uint64().value_or(0));
   return state;
 }
 

@@ -89,6 +89,9 @@ struct CatalogState {
   std::string slot_kind = {};  ///< See LostSlot, as for the note.
   std::string slot_note = {};
   std::string owner = {};  ///< SlotOwnership::text().
+  /// Earlier transactions had ended when `repair` replaced the slot; zero if that is not known. It
+  /// lasts as long as the note.
+  std::uint32_t slot_xmin = 0;
 
   /// Serialises the state as a JSON object for the checkpoint. The text is empty until a catalog
   /// check has succeeded, a gap was opened or something is known of the slot.

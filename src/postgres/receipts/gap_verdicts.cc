@@ -30,15 +30,18 @@ std::string instant_sql(WallTime time) {
   return fmt::format("pg_catalog.to_timestamp({} / 1000000.0)", time.time_since_epoch().count());
 }
 
+// A row's receipts have the same second, so older ones are read only beside the new ones.
 std::string repaired_rows_sql(const TableReceipts& table, const Gap& gap) {
   const SecondSpan span = seconds_of(gap);
-  const auto written = [&](const char* comparison) {
-    return table.hashes_sql(
-        kSettledKinds, fmt::format("r.second BETWEEN {} AND {} AND r.written_at {} {}", span.first,
-                                   span.last, comparison, instant_sql(gap.found_at)));
-  };
-  return fmt::format("SELECT pg_catalog.count(*) AS repaired FROM ({} EXCEPT {}) h", written(">="),
-                     written("<"));
+  const std::string is_new = fmt::format("r.second BETWEEN {} AND {} AND r.written_at >= {}",
+                                         span.first, span.last, instant_sql(gap.found_at));
+  const std::string is_older = fmt::format(
+      "r.second = ANY (ARRAY(SELECT r.second FROM outrider.receipts r WHERE {} AND {})) "
+      "AND r.written_at < {}",
+      table.own_sql("r"), is_new, instant_sql(gap.found_at));
+  return fmt::format("SELECT pg_catalog.count(*) AS repaired FROM ({} EXCEPT {}) h",
+                     table.hashes_sql(kSettledKinds, is_new),
+                     table.hashes_sql(kSettledKinds, is_older));
 }
 
 /// `has_earlier`: the receipts began during or after the gap, and took unsent rows for earlier
@@ -133,6 +136,10 @@ void GapVerdicts::begin_round(std::int64_t oldest_xid, std::int64_t next_xid) {
     Proof& proof = proofs_.try_emplace(gap.number, Proof{gap, next_xid}).first->second;
     proof.writers_ended = oldest_xid >= proof.next_xid;
   }
+}
+
+bool GapVerdicts::awaits_writers() const {
+  return std::ranges::any_of(proofs_, [](const auto& each) { return !each.second.writers_ended; });
 }
 
 std::optional<WallTime> GapVerdicts::census_since(const std::string& table) const {

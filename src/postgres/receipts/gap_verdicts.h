@@ -30,6 +30,8 @@ class GapVerdicts {
 
   /// `oldest_xid` is that of the oldest open transaction, or else `next_xid`.
   void begin_round(std::int64_t oldest_xid, std::int64_t next_xid);
+  /// Whether a proof will need another audit, because transactions of its gap may still be open.
+  bool awaits_writers() const;
   void end_round(const TableDirectory& directory);
   /// Drops the unfinished proofs, which another server or relay may have outdated.
   void forget() { proofs_.clear(); }

@@ -54,7 +54,9 @@ std::optional<ReceiptDefinition> ReceiptDefinition::decode(std::string_view text
                            {json["type_column"].text(), read_text_list(json["type_members"])}};
 }
 
-std::string ReceiptDefinition::time_sql() const { return row + '.' + quote_always(time); }
+std::string ReceiptDefinition::time_sql() const {
+  return (row.empty() ? row : row + '.') + quote_always(time);
+}
 
 std::string ReceiptDefinition::second_sql() const { return receipt_second_sql(time_sql()); }
 
@@ -141,18 +143,37 @@ std::string TableReceipts::unsent_sql() const {
 // A time in the far future can be rounded up to the next second, so that one's receipts count too.
 std::string TableReceipts::unsent_rows_sql(Second from, Second until) const {
   return fmt::format(
-      R"(SELECT u.second, u.hash
+      R"(SELECT {second} AS second, u.hash
 FROM (
-  SELECT {second} AS second, {hash} AS hash
+  SELECT {time} AS at, {hash} AS hash
   FROM {table} o
   WHERE {between} AND {selected} AND NOT {predates}
   OFFSET 0) u
 WHERE NOT EXISTS (SELECT FROM ({receipted}) h WHERE h.hash = u.hash))",
-      fmt::arg("second", definition.second_sql()), fmt::arg("hash", definition.hash_sql()),
-      fmt::arg("table", outbox), fmt::arg("between", definition.between_sql(from, until)),
+      fmt::arg("second", receipt_second_sql("u.at")), fmt::arg("time", definition.time_sql()),
+      fmt::arg("hash", definition.hash_sql()), fmt::arg("table", outbox),
+      fmt::arg("between", definition.between_sql(from, until)),
       fmt::arg("selected", definition.selected_sql()), fmt::arg("predates", predates_sql()),
       fmt::arg("receipted",
                hashes_sql(kAllKinds, fmt::format("r.second BETWEEN {} AND {}", from, until))));
+}
+
+// The running sum is read from the index, and stops at the first receipt that reaches the limit.
+std::string TableReceipts::slice_end_sql(Second from, Second until) const {
+  return fmt::format(
+      R"(coalesce(
+  (SELECT second + 1
+   FROM (
+     SELECT r.second,
+       pg_catalog.sum(pg_catalog.cardinality(r.hashes))
+         OVER (ORDER BY r.second ROWS UNBOUNDED PRECEDING) AS sum
+     FROM outrider.receipts r
+     WHERE {own} AND r.second >= {from} AND r.second < {until}) s
+   WHERE sum >= {hashes}
+   LIMIT 1),
+  {until}))",
+      fmt::arg("own", own_sql("r")), fmt::arg("from", from), fmt::arg("until", until),
+      fmt::arg("hashes", kSliceHashes));
 }
 
 std::string TableReceipts::insert_sql(char kind, std::string_view rows) const {

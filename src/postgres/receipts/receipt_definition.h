@@ -37,6 +37,10 @@ inline constexpr Second kFloorStep = 60;
 inline constexpr Second kZoneAheadMax = Second{14} * 3'600;
 inline constexpr Second kZoneBehindMax = Second{12} * 3'600;
 
+/// A table is compared in slices, each of which ends with the second in which its receipts reach so
+/// many hashes. The server holds those in memory.
+inline constexpr std::int64_t kSliceHashes = 50'000;
+
 /// Stands between the columns in the text of a key.
 inline constexpr char kKeySeparator = '\x1f';
 
@@ -64,6 +68,7 @@ struct ReceiptDefinition {
   }
   bool lacks_zone() const { return has_time_type(kTimestampOid); }
 
+  /// If `row` is empty, this and between_sql() give the column's bare name.
   std::string time_sql() const;
   std::string second_sql() const;
   std::string hash_sql() const;
@@ -82,6 +87,8 @@ std::string receipt_second_sql(std::string_view time);
 inline constexpr char kJoinSettings[] =
     "SET LOCAL enable_nestloop = off; SET LOCAL enable_mergejoin = off; "
     "SET LOCAL max_parallel_workers_per_gather = 0; ";
+
+inline constexpr char kSliceSettings[] = "SET LOCAL enable_sort = off; ";
 
 /// The receipts of one pipeline for one table.
 struct TableReceipts {
@@ -104,6 +111,9 @@ struct TableReceipts {
   std::string hashes_sql(std::string_view kinds, std::string_view seconds) const;
   /// A query of the `second` and `hash` of the unsent rows in a span. It needs kJoinSettings.
   std::string unsent_rows_sql(Second from, Second until) const;
+  /// An expression for the end of the slice that begins at `from`, which is at most `until`. It
+  /// needs kSliceSettings.
+  std::string slice_end_sql(Second from, Second until) const;
   /// Writes receipts for the result of a query that has the columns `second` and `hash`.
   std::string insert_sql(char kind, std::string_view rows) const;
 };

@@ -9,8 +9,6 @@
 namespace outrider {
 namespace {
 
-/// A slice ends with the second in which it reaches so many hashes.
-constexpr std::int64_t kSliceHashes = 50'000;
 /// Above the floor, a slice with so many hashes is compared row by row only if the counts differ.
 constexpr std::int64_t kCountedHashesMin = 10'000;
 
@@ -132,32 +130,35 @@ TableSweep::Step TableSweep::on_survey(const QueryResult& rows) {
   // Without an index each slice would read the whole table.
   const bool is_sliced = order_.has_time_index && oldest_receipt_ != kEndOfTime &&
                          (order_.is_audit || !order_.is_small);
-  return is_sliced ? Step::plan : Step::search;
+  return is_sliced ? begin_slice() : Step::search;
 }
 
-// The running sum is read from the index, and stops at the first receipt that reaches the limit.
+// Unless all rows are audited, those below the recent ones are read only where some were missing.
+TableSweep::Step TableSweep::begin_slice() {
+  slice_.until = kEndOfTime;
+  if (order_.is_audit || slice_.from >= order_.recent) return Step::plan;
+  const SecondSpans parts = order_.gap_parts.empty() ? SecondSpans{order_.gap} : order_.gap_parts;
+  const auto part = std::ranges::lower_bound(parts, slice_.from, {}, &SecondSpan::last);
+  if (part == parts.end() || part->first >= order_.recent) {
+    slice_.from = order_.recent;
+  } else {
+    slice_.from = std::max(slice_.from, part->first - 1);
+    slice_.until = std::min(part->last + 1, kEndOfTime);
+  }
+  return Step::plan;
+}
+
+// An audit compares row by row whatever the number of hashes is.
 std::string TableSweep::plan_sql() const {
   return fmt::format(
-      R"(SET LOCAL enable_sort = off;
-SELECT until,
+      R"({settings}SELECT until,
   (SELECT pg_catalog.sum(pg_catalog.cardinality(r.hashes))
    FROM outrider.receipts r
-   WHERE {own} AND r.second >= {from} AND r.second < until) AS receipted
-FROM (
-  SELECT coalesce(
-    (SELECT second + 1
-     FROM (
-       SELECT r.second,
-         pg_catalog.sum(pg_catalog.cardinality(r.hashes))
-           OVER (ORDER BY r.second ROWS UNBOUNDED PRECEDING) AS sum
-       FROM outrider.receipts r
-       WHERE {own} AND r.second >= {from}) s
-     WHERE sum >= {hashes}
-     LIMIT 1),
-    {end_of_time}) AS until
-  OFFSET 0) slice)",
+   WHERE {counts} AND {own} AND r.second >= {from} AND r.second < until) AS receipted
+FROM (SELECT {until} AS until OFFSET 0) slice)",
+      fmt::arg("settings", kSliceSettings), fmt::arg("counts", !order_.is_audit),
       fmt::arg("own", order_.table.own_sql("r")), fmt::arg("from", slice_.from),
-      fmt::arg("hashes", kSliceHashes), fmt::arg("end_of_time", kEndOfTime));
+      fmt::arg("until", order_.table.slice_end_sql(slice_.from, slice_.until)));
 }
 
 // Equal counts prove nothing, since a deleted row can balance a missed one. They only put the
@@ -182,7 +183,7 @@ std::string TableSweep::search_sql() const {
   pg_catalog.string_agg(hash::text, ',') AS hashes,
   ({fence}) AS fence,
   {unchanged} AS unchanged
-FROM ({unsent} ORDER BY u.second LIMIT {limit}) s)",
+FROM ({unsent} ORDER BY second LIMIT {limit}) s)",
       fmt::arg("fence", kLastRecordEndSql), fmt::arg("unchanged", order_.unchanged_sql),
       fmt::arg("unsent", order_.table.unsent_rows_sql(slice_.from, slice_.until)),
       fmt::arg("limit", kSuspectsMax));
@@ -241,8 +242,9 @@ TableSweep::Step TableSweep::on_confirm(const QueryResult& rows) {
   }
   if (missing_.count == 0) missing_.found_at_us = rows.number(0, "now").value_or(0);
   missing_.count += rows.number(0, "rows").value_or(0);
-  missing_.span = {std::min(missing_.span.first, rows.number(0, "first").value_or(0)),
-                   std::max(missing_.span.last, rows.number(0, "last").value_or(0))};
+  add_span(missing_.parts,
+           {rows.number(0, "first").value_or(0), rows.number(0, "last").value_or(0)});
+  missing_.span = {missing_.parts.front().first, missing_.parts.back().last};
   if (!suspects_.are_all || missing_.count > kSuspectsMax) missing_.hashes.reset();
   if (missing_.hashes) *missing_.hashes += (missing_.hashes->empty() ? "" : ",") + *hashes;
   return end_slice();
@@ -258,8 +260,9 @@ TableSweep::Step TableSweep::end_slice() {
 TableSweep::Step TableSweep::next_slice() {
   ++slices_;
   slice_.from = slice_.until;
-  if (slice_.from < kEndOfTime) return Step::plan;
-  return close_sql().empty() ? Step::done : Step::close;
+  if (slice_.from >= kEndOfTime) return close_sql().empty() ? Step::done : Step::close;
+  if (order_.is_audit) compared_ += kSliceHashes;
+  return begin_slice();
 }
 
 // A receipt can be visible before its row is, so a young one stays. Those of a gap prove its

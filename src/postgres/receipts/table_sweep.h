@@ -14,18 +14,14 @@
 #include "base/lsn.h"
 #include "postgres/client/query_result.h"
 #include "postgres/receipts/receipt_definition.h"
+#include "postgres/receipts/second_spans.h"
 
 namespace outrider {
-
-/// Both ends are inclusive. The default span is empty.
-struct SecondSpan {
-  Second first = kEndOfTime;
-  Second last = kUndated;
-};
 
 struct MissingRows {
   std::int64_t count = 0;
   SecondSpan span;
+  SecondSpans parts;  ///< Those of the span that have such rows.
   /// Separated by commas; nothing if there are too many to list.
   std::optional<std::string> hashes = std::string();
   std::int64_t found_at_us = 0;  ///< By the server's clock.
@@ -45,9 +41,10 @@ class TableSweep {
     Second recent = kUndated;
     /// Sent rows have left from this second on, so equal counts do not put a comparison off.
     Second gone_from = kEndOfTime;
-    bool is_small = false;  ///< The recent rows are known to fit into one slice.
-    bool is_audit = false;  ///< Compare every row since the receipts began.
-    SecondSpan gap;         ///< Of the rows that are known to be missing.
+    bool is_small = false;       ///< The recent rows are known to fit into one slice.
+    bool is_audit = false;       ///< Compare every row since the receipts began.
+    SecondSpan gap;              ///< Of the rows that are known to be missing.
+    SecondSpans gap_parts = {};  ///< Where in the gap those rows are; empty: anywhere.
     bool accepts_gap = false;
     /// The hashes of the gap's rows. Without them an acceptance covers the gap's whole span.
     std::optional<std::string> reported = {};
@@ -73,6 +70,8 @@ class TableSweep {
   /// For the next sweep's order.
   Second recent() const { return new_recent_; }
   bool was_small() const { return slices_ == 1; }
+  /// At least so many rows were compared by now, as their receipts tell.
+  std::int64_t compared() const { return compared_; }
 
  private:
   enum class Step : std::uint8_t { survey, plan, count, search, confirm, prune, close, done };
@@ -100,6 +99,7 @@ class TableSweep {
   Step on_confirm(const QueryResult& rows);
   Step end_slice();
   Step next_slice();
+  Step begin_slice();
 
   Order order_;
   Step step_ = Step::survey;
@@ -109,6 +109,7 @@ class TableSweep {
   Second new_recent_ = kUndated;
   Second prune_until_ = kUndated;
   int slices_ = 0;
+  std::int64_t compared_ = 0;
   Slice slice_;
   Suspects suspects_;
   MissingRows missing_;

@@ -63,15 +63,14 @@ std::string unchanged_table_sql(const TableReceipts& table, const OpenedSlot& sl
       fmt::arg("server", same_server_sql(slot)));
 }
 
-std::string missing_condition_sql(const TableReceipts& table, const MissingRows& missing) {
+Reconciler::MissingCondition missing_condition_sql(const TableReceipts& table,
+                                                   const MissingRows& missing) {
   if (missing.count == 0) return {};
   const ReceiptDefinition& rows = table.definition;
-  return fmt::format(
-      "{} AND {} AND {}", rows.between_sql(missing.span.first - 1, missing.span.last + 1),
-      missing.hashes
-          ? fmt::format("{} = ANY ('{{{}}}'::bigint[])", rows.hash_sql(), *missing.hashes)
-          : "true",
-      table.unsent_sql());
+  const std::string is_listed = missing.hashes ? fmt::format("{} = ANY ('{{{}}}'::bigint[])",
+                                                             rows.hash_sql(), *missing.hashes)
+                                               : "true";
+  return {dated_in_spans_sql(rows, missing.parts), is_listed + " AND " + table.unsent_sql()};
 }
 
 }  // namespace
@@ -116,7 +115,7 @@ void Reconciler::drive(Now now) {
   if (!round_ && !source_.awaits_first_look() && source_.catalog_watch().facts()) {
     const bool is_wanted =
         requested_round_ > rounds_begun_ || source_.gaps().revision() != seen_gaps_;
-    if (is_wanted || (now.mono >= next_round_ && has_news(now.mono))) begin_round();
+    if (is_wanted || (now.mono >= next_round_ && has_news(now.mono))) begin_round(now.mono);
   }
   if (!round_ && now.mono >= next_round_) next_round_ = now.mono + interval_ / 5;
   if (Result<> advanced = advance(now); !advanced) {
@@ -167,17 +166,21 @@ void Reconciler::end_round_without_sweeps(MonoTime now) {
   next_round_ = std::min(next_round_, deferral_.defer(now));
 }
 
-std::uint64_t Reconciler::request_round(bool audits) {
+std::uint64_t Reconciler::request_round() {
   next_round_ = {};
   seen_activity_.reset();
-  requested_round_ = rounds_begun_ + 1;
-  if (audits) requested_audit_ = requested_round_;
-  return requested_round_;
+  return requested_round_ = rounds_begun_ + 1;
 }
 
-void Reconciler::begin_round() {
+std::uint64_t Reconciler::request_audit(MonoTime since) {
+  audit_since_ = std::max(audit_since_, since);
+  return requested_audit_ = request_round();
+}
+
+void Reconciler::begin_round(MonoTime now) {
   round_ = Round{};
   round_->number = ++rounds_begun_;
+  round_->began = std::max(now, audit_since_);  // `now` can be older than a request of this turn.
   round_->audits = requested_audit_ > rounds_ended_;
   seen_activity_ = store_.server_activity();
   owes_recheck_ = false;
@@ -199,6 +202,9 @@ Result<> Reconciler::advance(Now now) {
     round_->stage = Stage::prepare;
     round_->wal_end = Lsn::parse(rows.text(0, "lsn")).value_or(Lsn::max());
     verdicts_.begin_round(rows.number(0, "oldest").value_or(0), rows.number(0, "next").value_or(0));
+    // Most writers have ended a round later, and one audit then serves the request and the proof.
+    round_->puts_audit_off =
+        round_->audits && round_->number == rounds_ended_ + 1 && verdicts_.awaits_writers();
   };
   return send(fmt::format(
                   R"(SELECT pg_catalog.pg_snapshot_xmin(s) AS oldest,
@@ -263,7 +269,9 @@ Result<> Reconciler::sweep_next(Now now) {
   TableSweep& sweep = *round_->sweep;
   if (!sweep.is_done()) {
     return send(sweep.statement(), now, [this, &sweep](const QueryResult& rows, Now at) {
+      const std::int64_t compared = sweep.compared();
       sweep.take(rows);
+      compared_rows_ += sweep.compared() - compared;
       store_.await(round_->fence = sweep.fence());
       if (sweep.is_done()) take_sweep(at.mono);
     });
@@ -287,8 +295,14 @@ TableSweep::Order Reconciler::order_for(const Table& table, MonoTime now) {
   order.floor = table.floor_second;
   if (order.floor > kUndated) order.recent = state.recent;
   if (!table.is_audit_due && now >= state.audit_at) state.audit_at = now + kStoredAuditRestMin;
-  order.is_audit = round_->audits || now >= state.audit_at;
+  order.is_audit = !round_->puts_audit_off &&
+                   ((round_->audits && state.audited_at < audit_since_) || now >= state.audit_at);
+  order.keeps_receipts = rounds_ended_ < keeps_until_;
   verdicts_.prepare(order);
+  const std::optional<Gap> gap = verdicts_.missing_in(table.outbox);
+  if (gap && gap->number == state.gap_number && !gap->is_accepted) {
+    order.gap_parts = state.gap_parts;
+  }
   order.awaits_recovery = late_rows_ != nullptr && table.is_sortable && !order.holds_missing &&
                           late_rows_->takes(table.outbox, now);
   return order;
@@ -382,12 +396,24 @@ void Reconciler::take_sweep(MonoTime now) {
   state.is_small = sweep.was_small();
   if (round_->census) propose_point(*round_->census, sweep.missing().count == 0);
   state.missing_sql = missing_condition_sql(sweep.order().table, sweep.missing());
+  state.missing_parts = sweep.missing().parts;
+  if (sweep.order().is_audit) state.audited_at = round_->began;
   if (sweep.order().awaits_recovery && sweep.has_recent_missing()) {
-    late_rows_->found(round_->table,
-                      {std::hash<std::string>()(state.missing_sql), sweep.missing().span.first},
-                      now);
+    const SecondSpan span = sweep.missing().span;
+    const std::string rows = fmt::format("{} {} {}", span.first, span.last, state.missing_sql.rows);
+    late_rows_->found(round_->table, {std::hash<std::string>()(rows), span.first}, now);
   }
   verdicts_.take_sweep(sweep);
+  note_gap_parts(state, sweep.missing().parts);
+}
+
+// A part stays until its gap ends, because rows that have left the table may come back.
+void Reconciler::note_gap_parts(TableState& state, const SecondSpans& found) {
+  const std::optional<Gap> gap = verdicts_.missing_in(round_->table);
+  if (!gap) state.gap_parts.clear();
+  if (!gap || found.empty()) return;
+  state.gap_number = gap->number;
+  for (const SecondSpan& part : found) add_span(state.gap_parts, part);
 }
 
 Result<> Reconciler::end_sweep(Now now) {
@@ -421,7 +447,11 @@ void Reconciler::end_round(MonoTime now) {
   const Duration rest_max = std::min<Duration>(kRoundRestMax, interval_ * 6);
   next_round_ = now + std::max({Duration(interval_), round_->rest_min,
                                 std::min(round_->rest_wanted, rest_max)});
-  rounds_ended_ = round_->number;
+  if (round_->puts_audit_off) {
+    request_round();
+  } else {
+    rounds_ended_ = round_->number;
+  }
   if (late_rows_ != nullptr) late_rows_->round_ended(now);
   round_.reset();
   seen_gaps_ = source_.gaps().revision();
@@ -480,12 +510,20 @@ std::vector<Error> Reconciler::problems(bool all) const {
   return found;
 }
 
-std::map<std::string, std::string> Reconciler::missing_rows_sql() const {
-  std::map<std::string, std::string> conditions;
+std::map<std::string, Reconciler::MissingCondition> Reconciler::missing_rows_sql() const {
+  std::map<std::string, MissingCondition> conditions;
   for (const auto& [name, table] : tables_) {
-    if (!table.missing_sql.empty()) conditions[name] = table.missing_sql;
+    if (!table.missing_parts.empty()) conditions[name] = table.missing_sql;
   }
   return conditions;
+}
+
+MissingSeconds Reconciler::missing_seconds() const {
+  MissingSeconds seconds;
+  for (const auto& [name, table] : tables_) {
+    if (!table.missing_parts.empty()) seconds[name] = table.missing_parts;
+  }
+  return seconds;
 }
 
 void Reconciler::on_receipts_lost() {

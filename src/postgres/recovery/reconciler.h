@@ -9,6 +9,7 @@
 // Thread: loop; nothing blocks. Errors never end the relay: they show in problems().
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <map>
@@ -45,10 +46,22 @@ class Reconciler {
   bool is_running() const { return store_.state() == ReceiptStore::State::open; }
 
   /// Asks for a round at once. Returns the value that rounds_ended() has after it.
-  std::uint64_t request_round(bool audits);
+  std::uint64_t request_round();
+  /// The same for a round that audits each table whose last audit began before `since`.
+  std::uint64_t request_audit(MonoTime since);
+  /// No round up to this one deletes receipts, for which an audit would read its table twice.
+  void keep_receipts_until(std::uint64_t round) { keeps_until_ = std::max(keeps_until_, round); }
   std::uint64_t rounds_ended() const { return rounds_ended_; }
-  /// By their quoted names, the condition on `o` for the missing rows of the tables that have any.
-  std::map<std::string, std::string> missing_rows_sql() const;
+  /// Grows with the rows that audits have compared.
+  std::int64_t compared_rows() const { return compared_rows_; }
+  bool awaits_answer() const { return round_ && !runner_.idle() && !runner_.closed(); }
+  struct MissingCondition {
+    std::string seconds;  ///< For the table without an alias. An index can answer it.
+    std::string rows;     ///< On `o`.
+  };
+  /// By their quoted names, the conditions for the missing rows of the tables that have any.
+  std::map<std::string, MissingCondition> missing_rows_sql() const;
+  MissingSeconds missing_seconds() const;
   /// Why tables were not reconciled. Unless `all`, only those that have failed several times.
   std::vector<Error> problems(bool all = false) const;
 
@@ -60,7 +73,9 @@ class Reconciler {
   struct Round {
     Stage stage = Stage::begin;
     std::uint64_t number = 0;
+    MonoTime began{};
     bool audits = false;
+    bool puts_audit_off = false;  ///< The next round follows at once, and audits in its place.
     Lsn wal_end;
     Lsn fence;          ///< The next statement waits until this position is stored.
     std::string table;  ///< The one that is being worked on.
@@ -75,11 +90,15 @@ class Reconciler {
   };
   struct TableState {
     MonoTime audit_at{};
+    MonoTime audited_at = MonoTime::min();  ///< When the round of its last audit began.
     std::optional<std::uint64_t> audited_activity;
     std::string counted_activity;  ///< The table's, at its last census.
     Second recent = kUndated;
     bool is_small = false;
-    std::string missing_sql;
+    MissingCondition missing_sql;
+    SecondSpans missing_parts;  ///< Of the last sweep.
+    SecondSpans gap_parts;      ///< Of all sweeps since the gap got this number.
+    std::int64_t gap_number = 0;
     Trouble trouble;
     int failures = 0;
   };
@@ -89,7 +108,7 @@ class Reconciler {
   bool waits() const;
   bool defers_sweeps(MonoTime now) const;
   void end_round_without_sweeps(MonoTime now);
-  void begin_round();
+  void begin_round(MonoTime now);
   Result<> advance(Now now);
   const Table* next_table() const;
   Result<> prepare_next(Now now);
@@ -97,6 +116,7 @@ class Reconciler {
   TableSweep::Order order_for(const Table& table, MonoTime now);
   Result<> begin_table(const Table& table, Now now);
   void take_sweep(MonoTime now);
+  void note_gap_parts(TableState& state, const SecondSpans& found);
   void propose_point(const TableCensus& census, bool is_clean);
   Lsn verified_until() const;
   bool has_passed_points() const;
@@ -135,6 +155,9 @@ class Reconciler {
   std::uint64_t rounds_ended_ = 0;
   std::uint64_t requested_round_ = 0;
   std::uint64_t requested_audit_ = 0;
+  MonoTime audit_since_ = MonoTime::min();
+  std::uint64_t keeps_until_ = 0;
+  std::int64_t compared_rows_ = 0;
 };
 
 }  // namespace outrider

@@ -64,7 +64,7 @@ void SlotReplacer::drive(Now now) {
   if (!driven) {
     const Error& error = driven.error();
     runner_.back_off(now);
-    if (error.code != kLockNotAvailable && ++failures_ >= kFailuresMax) {
+    if (error.code != kLockNotAvailable && ++failures_ >= (insists_ ? 1 : kFailuresMax)) {
       decline("each attempt has failed: " + error.message);
     } else {
       note_({LogLevel::warn, "the lost slot is not replaced yet", {{"error", describe(error)}}});
@@ -216,14 +216,16 @@ std::string SlotReplacer::server_obstacle(const LostSlot& lost) const {
   if (server_.facts.in_recovery && !server_.facts.slot) {
     return "this server is a standby, and the slot may be on another one";
   }
-  if (server_.timeline == lost.timeline && server_.facts.max_slot_wal_keep_mb < 0) {
+  if (!insists_ && server_.timeline == lost.timeline && server_.facts.max_slot_wal_keep_mb < 0) {
     return "max_slot_wal_keep_size is unlimited, so a slot that nobody reads could fill the disk";
   }
   return {};
 }
 
 std::string SlotReplacer::obstacle(const LostSlot& lost) const {
-  if (lost.note == LostSlot::Note::replaced) return "it was already replaced once for this gap";
+  if (!insists_ && lost.note == LostSlot::Note::replaced) {
+    return "it was already replaced once for this gap";
+  }
   if (lost.kind.empty() || (had_receipts_ && !server_.is_registered && !server_.facts.slot)) {
     return "the pipeline was torn down, or no relay of this release has read the slot";
   }

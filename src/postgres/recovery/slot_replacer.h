@@ -31,6 +31,10 @@ class SlotReplacer final : public SlotReplacement {
   SlotReplacer(std::unique_ptr<SqlConnection> walsender, const PipelineConfig& config,
                NoteSink note);
 
+  /// For `repair`: a person wants the slot, even a second one or one whose WAL has no limit. The
+  /// first error then ends the replacement.
+  void insist() { insists_ = true; }
+
   void begin(const std::optional<StoredPosition>& known) override;
   void cancel() override;
   void drive(Now now) override;
@@ -74,6 +78,7 @@ class SlotReplacer final : public SlotReplacement {
   const NoteSink note_;
   SqlRunner runner_;
 
+  bool insists_ = false;
   State state_ = State::idle;
   Server server_;
   std::optional<LostSlot> known_;

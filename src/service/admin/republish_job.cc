@@ -4,10 +4,25 @@
 #include <map>
 #include <utility>
 
+#include "base/parse_number.h"
+
 namespace outrider {
 namespace {
 
 constexpr std::size_t kIdsMax = 1'000;
+constexpr std::chrono::milliseconds kAuditAgeMax = std::chrono::days(365);
+
+void write_search(JsonWriter& json, const SearchReport& search) {
+  json.name("search").open_object().name("compared").number(search.compared);
+  json.name("at_server").boolean(search.is_at_server).name("missing").open_array();
+  for (const auto& [table, spans] : search.missing) {
+    for (const SecondSpan& span : spans) {
+      json.open_object().name("table").text(table);
+      json.name("first").number(span.first).name("last").number(span.last).close_object();
+    }
+  }
+  json.close_array().close_object();
+}
 
 class RepublishJob final : public LetterJob {
  public:
@@ -45,6 +60,7 @@ class RepublishJob final : public LetterJob {
   void fill(JsonWriter& json, const RepublishProgress& progress) const {
     json.name("matched");
     progress.matched ? json.number(*progress.matched) : json.null();
+    if (progress.search) write_search(json, *progress.search);
     if (dry_run_) {
       json.name("dry_run").boolean(true);
       return;
@@ -101,6 +117,12 @@ Result<RepublishOrder> republish_order_of(const ControlArguments& arguments) {
       *text->second = values.front();
     } else if (name == "missing") {
       order.missing = values.front() == "true";
+    } else if (name == "audit_age_max_ms") {
+      const std::chrono::milliseconds age(parse_number(values.front()).value_or(-1));
+      if (age.count() < 0 || age > kAuditAgeMax) {
+        return refused("argument \"" + name + "\" needs a number of milliseconds, up to a year");
+      }
+      order.audit_age_max = age;
     } else if (name == "dry_run") {
       order.dry_run = values.front() == "true";
     } else {

@@ -7,14 +7,14 @@
 
 #include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
-#include "postgres/recovery/reconciler.h"
 
 namespace outrider {
 
-Result<MissingSearch> MissingSearch::begin(std::weak_ptr<Reconciler> reconciler, bool searches) {
+Result<MissingSearch> MissingSearch::begin(std::weak_ptr<Reconciler> reconciler,
+                                           const RepublishOrder& order, MonoTime now) {
   MissingSearch search;
   search.reconciler_ = std::move(reconciler);
-  if (!searches) return search;
+  if (!order.missing) return search;
   const std::shared_ptr<Reconciler> live = search.reconciler_.lock();
   if (!live || !live->is_running()) {
     return fail(ErrorKind::configuration,
@@ -22,7 +22,12 @@ Result<MissingSearch> MissingSearch::begin(std::weak_ptr<Reconciler> reconciler,
                 "give the command to the relay that holds the slot; \"outrider doctor\" tells "
                 "whether the pipeline has receipts; without them, select the rows with --since");
   }
-  search.round_ = live->request_round(true);
+  search.round_ = live->request_audit(now - order.audit_age_max.value_or(std::chrono::seconds()));
+  if (order.audit_age_max) {
+    live->keep_receipts_until(search.round_);
+    search.report_ = SearchReport();
+    search.compared_before_ = live->compared_rows();
+  }
   return search;
 }
 
@@ -32,9 +37,16 @@ bool MissingSearch::poll() {
   if (!live || !live->is_running()) {
     error_ = transient("the relay lost its stream while it searched for missing rows",
                        "nothing was sent; run the command again");
-  } else if (live->rounds_ended() >= round_) {
+    return false;
+  }
+  if (report_) {
+    report_->compared = static_cast<std::uint64_t>(live->compared_rows() - compared_before_);
+    report_->is_at_server = live->rounds_ended() < round_ && live->awaits_answer();
+  }
+  if (live->rounds_ended() >= round_) {
     round_ = 0;
     conditions_ = live->missing_rows_sql();
+    if (report_) report_->missing = live->missing_seconds();
     if (const std::vector<Error> problems = live->problems(true); !problems.empty()) {
       error_ = transient(problems.front().message, "run the command again for its missing rows");
     }
@@ -45,12 +57,12 @@ bool MissingSearch::poll() {
 std::string MissingSearch::condition(const QualifiedName& table) const {
   const auto found = conditions_.find(quote_table_name(table));
   if (found == conditions_.end()) return "false";
-  return fmt::format("EXISTS (SELECT FROM (SELECT {}.*) o WHERE {})", quote_always(table.table),
-                     found->second);
+  return fmt::format("{} AND EXISTS (SELECT FROM (SELECT {}.*) o WHERE {})", found->second.seconds,
+                     quote_always(table.table), found->second.rows);
 }
 
 void MissingSearch::rows_were_sent() const {
-  if (const std::shared_ptr<Reconciler> live = reconciler_.lock()) live->request_round(false);
+  if (const std::shared_ptr<Reconciler> live = reconciler_.lock()) live->request_round();
 }
 
 }  // namespace outrider

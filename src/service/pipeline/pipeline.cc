@@ -231,7 +231,9 @@ Result<ChangeSource*> Pipeline::add_receipts(ChangeSource& source) {
     recovery_ = std::make_unique<RecoverySource>(loop_, with_native_columns(config_), source_dsn(),
                                                  note, source, *source_, *receipts_);
     // Only an audit finds the rows of a gap that lie below the floor.
-    recovery_->on_ended = [this](bool had_gap) { reconciler_->request_round(had_gap); };
+    recovery_->on_ended = [this](bool had_gap) {
+      had_gap ? reconciler_->request_audit(clock_.now().mono) : reconciler_->request_round();
+    };
   }
   reconciler_ =
       std::make_shared<Reconciler>(loop_, config_.source, source_dsn(), note, *receipts_, *source_,
@@ -460,9 +462,8 @@ Result<ChangeSource*> Pipeline::make_source(bool dry_run) {
   if (config_.source.snapshot == SnapshotMode::never) {
     return source_.get();
   }
-  OUTRIDER_TRY(snapshot_,
-               SnapshotSource::create(loop_, known, dsn, opening_gaps(note, *source_, clock_),
-                                      *source_));
+  OUTRIDER_TRY(snapshot_, SnapshotSource::create(loop_, known, dsn,
+                                                 opening_gaps(note, *source_, clock_), *source_));
   return snapshot_.get();
 }
 

@@ -186,6 +186,7 @@ class Pipeline {
   /// Null unless missed rows are sent from their tables.
   const RecoverySource* recovery() const { return recovery_.get(); }
   RecoverySource* recovery() { return recovery_.get(); }
+  Reconciler* reconciler() { return reconciler_.get(); }
   /// Whether a snapshot or a recovery has yet to publish rows from before the slot's position.
   bool sends_older_rows() const;
   /// What the server knows of a position of the core's: such rows lie below the slot's.

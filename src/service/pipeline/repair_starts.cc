@@ -1,8 +1,11 @@
 #include "service/pipeline/repair_starts.h"
 
+#include <cstdint>
+#include <limits>
 #include <utility>
 
 #include "base/exit_code.h"
+#include "postgres/recovery/reconciler.h"
 
 namespace outrider {
 namespace {
@@ -26,6 +29,9 @@ PipelineConfig RepairStarts::config() const {
 
 void RepairStarts::begin(Pipeline& pipeline) const {
   if (RecoverySource* const recovery = pipeline.recovery()) recovery->vouch_for(terms_.vouched);
+  if (Reconciler* const reconciler = pipeline.reconciler()) {
+    reconciler->keep_receipts_until(std::numeric_limits<std::uint64_t>::max());
+  }
 }
 
 // A recovery opens a gap itself unless it can prove that none is left. Under `report` the

@@ -134,8 +134,8 @@ RelayOptions relay_options(const PipelineConfig& config) {
   RelayOptions options;
   options.in_flight_records_max = static_cast<std::uint64_t>(
       std::min(config.limits.records_cap(), Republish::kInFlightRecords));
-  options.in_flight_bytes_max = static_cast<std::uint64_t>(
-      std::min(config.limits.bytes_cap(), Republish::kInFlightBytes));
+  options.in_flight_bytes_max =
+      static_cast<std::uint64_t>(std::min(config.limits.bytes_cap(), Republish::kInFlightBytes));
   options.shutdown_timeout = std::chrono::milliseconds(config.limits.shutdown_timeout_ms);
   options.confirm = false;
   options.slot.witness = false;
@@ -206,7 +206,7 @@ Result<std::unique_ptr<Republish>> Republish::create(EventLoop& loop, Log& log, 
   const PipelineConfig config = with_native_columns(given);
   auto parts = std::make_unique<Parts>(log, clock, config, live, order.dry_run);
   OUTRIDER_TRY(TableRule tables, tables_of(config.outbox, order));
-  OUTRIDER_TRY(parts->search, MissingSearch::begin(std::move(reconciler), order.missing));
+  OUTRIDER_TRY(parts->search, MissingSearch::begin(std::move(reconciler), order, clock.now().mono));
   const DsnProvider dsn = [secret = config.source.dsn] { return resolve_conninfo(secret); };
   const auto note_unread = [&unread = parts->unread](const LeftOutTable& table) {
     if (table.fault) unread.insert_or_assign(table.name, *table.fault);
@@ -281,6 +281,7 @@ void Republish::turn(Now now) {
 RepublishProgress Republish::progress() const {
   const Parts& parts = *parts_;
   RepublishProgress progress;
+  progress.search = parts.search.report();
   if (!parts.search.is_over()) {
     progress.waiting = transient("the tables are being compared with their receipts");
     progress.error = parts.search.error();

@@ -8,6 +8,7 @@
 // that cannot be read is an error too, once the other tables are done.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -18,6 +19,7 @@
 #include "base/loop/event_loop.h"
 #include "base/result.h"
 #include "config/config.h"
+#include "postgres/receipts/second_spans.h"
 #include "service/observe/log.h"
 #include "service/spans/span_tracer.h"
 
@@ -31,12 +33,21 @@ class Relay;
 struct RepublishOrder {
   std::string where;  ///< SQL over the table's columns.
   std::vector<std::string> ids;
-  std::string since;     ///< Of created_at.
-  bool dry_run = false;  ///< Only count.
+  std::string since;       ///< Of created_at.
+  bool dry_run = false;    ///< Only count.
   std::string table = {};  ///< One outbox table; empty: all.
   std::string until = {};
   std::string time_column = {};  ///< Empty: created_at, or else cleanup.time_column.
   bool missing = false;          ///< Those that a new reconciliation finds.
+  /// For `repair`, which asks several times: an audit that began within this time is not repeated.
+  std::optional<std::chrono::milliseconds> audit_age_max = std::nullopt;
+};
+
+/// What `repair` learns of the search for missing rows.
+struct SearchReport {
+  std::uint64_t compared = 0;   ///< A lower bound of the rows so far.
+  bool is_at_server = false;    ///< A statement is running, so the search has not stalled.
+  MissingSeconds missing = {};  ///< Once it is over.
 };
 
 struct RepublishProgress {
@@ -44,7 +55,8 @@ struct RepublishProgress {
   std::uint64_t sent = 0;
   std::uint64_t delivered = 0;
   std::uint64_t refused = 0;
-  Trouble waiting;  ///< Why it does not go on.
+  Trouble waiting;                     ///< Why it does not go on.
+  std::optional<SearchReport> search;  ///< Only if the order has `audit_age_max`.
   bool done = false;
   std::optional<Error> error;
 };

@@ -74,7 +74,7 @@ def test_a_partition_that_returns_is_not_sent_again(sending, over, is_running, o
     plan = repair(r, code=NEEDS_APPLY)
     told = repair(r, "--apply")
     assert r.read() == ["before", *payloads(rows, "old")]
-    assert f"{rows} of them are much older than the gap" in plan and "Kafka is searched" in plan
+    assert f"older      {rows} row(s)" in plan and "Kafka is searched" in plan
     assert f"{rows} row(s) had been delivered" in told
     assert (r if is_running else r.start()).count_missing() == 0
 

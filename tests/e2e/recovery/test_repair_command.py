@@ -136,7 +136,7 @@ def test_exactly_once_repeats_nothing_unasked(sending, allowed, repeated):
     r.drop_slot()
     r.write("missed")
     told = repair(r, "--apply", code=DECISION)
-    assert r.slot_state() is None
+    assert r.read() == ["before", "unreceipted"] and not r.slot_state()["active"]
     as_printed(told, f"--allow {allowed}")
     assert r.start().read_all() == ["before", "unreceipted", *repeated, "missed"]
 

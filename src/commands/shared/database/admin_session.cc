@@ -124,7 +124,7 @@ std::string system_identifier_of(SqlSession& session) {
 }
 
 Result<QueryResult> scan_outbox(SqlSession& session, const std::string& sql) {
-  OUTRIDER_TRY(session.send(sql, std::chrono::hours(1)));
+  OUTRIDER_TRY(session.send(sql, std::chrono::days(7)));
   OUTRIDER_TRY(Answer answer, session.receive());
   if (answer.error) return fail(classify_server_error("cannot read the outbox", *answer.error));
   return std::move(answer.rows);

@@ -30,7 +30,7 @@ Result<> read_catalogue(SqlSession& session, const PipelineConfig& pipeline, Ser
 /// Returns an empty text if the role may not read it.
 std::string system_identifier_of(SqlSession& session);
 
-/// Runs a query that may read a whole outbox table, and so may take an hour.
+/// Runs a query that may read a whole outbox table. Only the user ends the wait for it.
 Result<QueryResult> scan_outbox(SqlSession& session, const std::string& sql);
 
 /// Connects, and prompts for a password if one is needed. `dsn_name` is the flag or option that

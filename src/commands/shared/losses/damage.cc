@@ -34,6 +34,7 @@ Result<> examine_receipted_tables(SqlSession& session, const PipelineConfig& pip
     const auto known = std::ranges::find_if(state.tables, [&](const RegisteredTable& each) {
       return each.outbox == name || each.oid == table.oid;
     });
+    if (table.has_time_index) damage.time_indexed.insert(name);
     if (!table.is_sortable) {
       damage.unsortable_table = name;
       damage.key_fault = recovery_obstacle(table);
@@ -234,14 +235,34 @@ Result<Departures> find_departures(SqlSession& session, const Damage& damage) {
 Result<UnsentRows> count_unsent_rows(SqlSession& session, const Damage& damage) {
   UnsentRows counts;
   for (const auto& [table, point] : damage.tables) {
-    OUTRIDER_TRY(const QueryResult rows,
-                 scan_outbox(session, fmt::format("{}SELECT pg_catalog.count(*) FROM ({}) unsent",
-                                                  kJoinSettings,
-                                                  table.unsent_rows_sql(kUndated, kEndOfTime))));
-    const std::int64_t count = rows.number(0, "count").value_or(0);
+    OUTRIDER_TRY(const std::int64_t count,
+                 count_unsent_between(session, damage, table, kUndated, kEndOfTime));
     if (count > 0) counts[table.outbox] = count;
   }
   return counts;
+}
+
+Result<std::int64_t> count_unsent_between(SqlSession& session, const Damage& damage,
+                                          const TableReceipts& table, Second from, Second until,
+                                          const std::function<void()>& on_slice) {
+  std::int64_t count = 0;
+  for (from = std::max(from, table.first_second); from < until;) {
+    Second end = until;
+    if (damage.time_indexed.contains(table.outbox)) {
+      OUTRIDER_TRY(const QueryResult slice,
+                   session.query(fmt::format("{}SELECT {} AS until", kSliceSettings,
+                                             table.slice_end_sql(from, until))));
+      end = slice.number(0, "until").value_or(until);
+    }
+    OUTRIDER_TRY(
+        const QueryResult rows,
+        scan_outbox(session, fmt::format("{}SELECT pg_catalog.count(*) FROM ({}) unsent",
+                                         kJoinSettings, table.unsent_rows_sql(from, end))));
+    count += rows.number(0, "count").value_or(0);
+    from = end;
+    if (from < until && on_slice) on_slice();
+  }
+  return count;
 }
 
 std::string unsent_rows_words(const UnsentRows& rows) {

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -41,6 +42,7 @@ struct Damage {
     std::optional<std::string> point;  ///< Its verified point; nothing if no relay has seen it.
   };
   std::vector<Table> tables;  ///< Those whose receipts are of their present key and time columns.
+  std::set<std::string> time_indexed;  ///< Those of them that have an index on the time.
   /// A clause that names a table which had receipts and is not in `tables`; empty if there is none.
   std::string uncounted;
   /// Why the receipts do not tell all unsent rows, as a clause; empty if they do.
@@ -78,6 +80,11 @@ Result<Departures> find_departures(SqlSession& session, const Damage& damage);
 /// The number of rows without a receipt, for each table that has some. It reads the tables.
 using UnsentRows = std::map<std::string, std::int64_t>;
 Result<UnsentRows> count_unsent_rows(SqlSession& session, const Damage& damage);
+/// The same for the seconds of one table from `from` to before `until`. Where an index allows it,
+/// it reads them in slices, and calls `on_slice` after each but the last.
+Result<std::int64_t> count_unsent_between(SqlSession& session, const Damage& damage,
+                                          const TableReceipts& table, Second from, Second until,
+                                          const std::function<void()>& on_slice = {});
 /// Such as "12 row(s) of public.outbox".
 std::string unsent_rows_words(const UnsentRows& rows);
 

@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <chrono>
 
-#include "commands/shared/database/admin_session.h"
 #include "config/time_argument.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/recovery/recovery_sql.h"
 #include "postgres/schema/receipt_state.h"
 
 namespace outrider {
@@ -44,8 +44,10 @@ std::string history_end_sql(const TableReceipts& table, Second gap_start) {
   least({gap_start}, {now}) + {zone} - {trail},
   greatest(
     (SELECT pg_catalog.max(r.second) - {trail} FROM outrider.receipts r WHERE {own}),
-    (SELECT t.cleaned_second + 1 FROM outrider.receipt_tables t WHERE {registered}))) AS second)",
-      fmt::arg("gap_start", gap_start), fmt::arg("now", receipt_second_sql("pg_catalog.now()")),
+    (SELECT t.cleaned_second + 1 FROM outrider.receipt_tables t WHERE {registered}))) AS second,
+  (SELECT {floor} FROM outrider.receipt_tables t WHERE {registered}) AS floor)",
+      fmt::arg("floor", floor_sql()), fmt::arg("gap_start", gap_start),
+      fmt::arg("now", receipt_second_sql("pg_catalog.now()")),
       fmt::arg("zone", table.definition.lacks_zone() ? kZoneAheadMax : 0),
       fmt::arg("trail", kFloorTrail), fmt::arg("own", table.own_sql("r")),
       fmt::arg("registered", table.own_sql("t")));
@@ -69,14 +71,9 @@ Result<History> find_history(SqlSession& session, const Damage& damage,
   History history;
   for (const auto& [table, point] : damage.tables) {
     const Second gap_start = gap_start_of(table.outbox, damage, gaps);
-    OUTRIDER_TRY(QueryResult rows, session.query(history_end_sql(table, gap_start)));
-    const Second until = std::max<Second>(rows.number(0, "second").value_or(0), 0);
-    history.until[table.outbox] = until;
-    OUTRIDER_TRY(
-        rows,
-        scan_outbox(session, fmt::format("{}SELECT pg_catalog.count(*) FROM ({}) old",
-                                         kJoinSettings, table.unsent_rows_sql(kUndated, until))));
-    history.unsent_rows += rows.number(0, "count").value_or(0);
+    OUTRIDER_TRY(const QueryResult rows, session.query(history_end_sql(table, gap_start)));
+    history.until[table.outbox] = std::max<Second>(rows.number(0, "second").value_or(0), 0);
+    if (const auto floor = rows.number(0, "floor")) history.floors[table.outbox] = *floor;
   }
   return history;
 }
@@ -98,27 +95,34 @@ WallTime first_time_in_gap(const ReceiptDefinition& rows, const Gap& gap) {
 }
 
 std::string dated_in_gap_sql(const ReceiptDefinition& rows, const Gap& gap) {
-  return fmt::format("({} BETWEEN {} AND {}) IS NOT FALSE", quote_always(rows.time),
+  return fmt::format("({0} BETWEEN {1} AND {2} OR {0} IS NULL)", quote_always(rows.time),
                      quote_literal(sql_time_text(first_time_in_gap(rows, gap))),
                      quote_literal(sql_time_text(gap.until + margin_of(rows))));
 }
 
-// A slot's catalog_xmin stays at or below every transaction whose commit it has yet to bring.
-Result<std::string> read_before_slot_sql(SqlSession& session, const std::string& slot) {
-  OUTRIDER_TRY(const QueryResult rows, session.query(fmt::format(
-                                           R"(SELECT id
+// A slot's catalog_xmin stays at or below every transaction whose commit it has yet to bring. But
+// another slot of the server can hold it far back, so the noted id is the better one.
+Result<std::uint32_t> read_slot_xmin(SqlSession& session, const std::string& slot,
+                                     std::uint32_t noted) {
+  const std::string sql = fmt::format(
+      R"(SELECT id
 FROM (
   SELECT pg_catalog.pg_snapshot_xmin(pg_catalog.pg_current_snapshot())::xid AS id
   UNION ALL
-  SELECT catalog_xmin
-  FROM pg_catalog.pg_replication_slots
+  SELECT CASE WHEN pg_catalog.age(noted) < pg_catalog.age(catalog_xmin) THEN noted
+    ELSE catalog_xmin END
+  FROM pg_catalog.pg_replication_slots, (VALUES ('{noted}'::pg_catalog.xid)) n (noted)
   WHERE slot_name = {slot} AND wal_status IS DISTINCT FROM 'lost') bounds
 WHERE id IS NOT NULL
 ORDER BY pg_catalog.age(id) DESC
 LIMIT 1)",
-                                           fmt::arg("slot", quote_literal(slot)))));
-  return fmt::format("pg_catalog.age(xmin) > pg_catalog.age({}::pg_catalog.xid)",
-                     quote_literal(rows.text(0, "id")));
+      fmt::arg("slot", quote_literal(slot)), fmt::arg("noted", noted));
+  OUTRIDER_TRY(const QueryResult rows, session.query(sql));
+  return static_cast<std::uint32_t>(rows.number(0, "id").value_or(0));
+}
+
+std::string written_before_sql(std::uint32_t transaction) {
+  return fmt::format("pg_catalog.age(xmin) > pg_catalog.age('{}'::pg_catalog.xid)", transaction);
 }
 
 }  // namespace outrider

@@ -18,7 +18,8 @@ struct History {
   /// By the table, the second before which a row is much older than its gap and than the newest
   /// receipt. A row without a time is such a row too.
   std::map<std::string, Second> until;
-  std::int64_t unsent_rows = 0;  ///< Those of them without a receipt.
+  /// By the table, the second from which a recovery would send rows, unless no relay has seen it.
+  std::map<std::string, Second> floors;
 
   std::string old_sql(const TableReceipts& table) const;
   std::string recent_sql(const TableReceipts& table) const;
@@ -34,7 +35,10 @@ std::string earlier_rows_sql(const TableReceipts& table, const Gap& gap);
 WallTime first_time_in_gap(const ReceiptDefinition& rows, const Gap& gap);
 std::string dated_in_gap_sql(const ReceiptDefinition& rows, const Gap& gap);
 
-/// A condition for rows that neither this slot nor one that is made later can bring.
-Result<std::string> read_before_slot_sql(SqlSession& session, const std::string& slot);
+/// Returns a transaction id. The rows of earlier transactions are neither in this slot nor in one
+/// that is made later. `noted` is such an id from just before the slot was made, or zero.
+Result<std::uint32_t> read_slot_xmin(SqlSession& session, const std::string& slot,
+                                     std::uint32_t noted);
+std::string written_before_sql(std::uint32_t transaction);
 
 }  // namespace outrider
