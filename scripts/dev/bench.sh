@@ -25,7 +25,7 @@ instructions() {
   git worktree remove --force "$before"
 }
 
-# bench_part <sinks|receipts|recovery|embedded> [OPTION…]
+# bench_part <sinks|receipts|recovery|commands|embedded> [OPTION…]
 bench_part() {
   local programs=sink_limits
   [[ $1 != embedded ]] || programs=embedded_service
@@ -49,7 +49,7 @@ command_bench() {
     run build/release/tests/bench/micro "${@:2}"
     return
   fi
-  if [[ ${1:-} =~ ^(sinks|receipts|recovery|embedded)$ ]]; then bench_part "$@"; return; fi
+  if [[ ${1:-} =~ ^(sinks|receipts|recovery|commands|embedded)$ ]]; then bench_part "$@"; return; fi
   if [[ ${1:-} == client ]]; then  # It needs no relay.
     setup test
     download kafka

@@ -10,8 +10,10 @@
 #include <optional>
 #include <utility>
 
+#include "base/loop/shown_wait.h"
 #include "commands/shared/database/admin_session.h"
 #include "commands/shared/flags/pipeline_choice.h"
+#include "commands/shared/terminal/shown_text.h"
 #include "core/route/outbox_layout.h"
 #include "formats/debezium/outbox_columns.h"
 #include "postgres/cleanup/cleanup_obstacles.h"
@@ -31,6 +33,8 @@ constexpr char kName[] = "outrider_cleanup";
 constexpr std::chrono::seconds kPatience{40};
 /// How long the other slots get to reach the position that ours has reached.
 constexpr int kOthersTenths = 50;
+/// One statement reads so many pages of a table, which takes about a second.
+constexpr std::int64_t kSlicePages = 4'096;
 
 std::string duration_text(std::int64_t ms) {
   constexpr std::pair<std::int64_t, const char*> kUnits[] = {
@@ -104,6 +108,7 @@ class DryRun {
   }
 
   Result<> wait_for(const std::string& lsn) {
+    const ShownWait shown("waiting for the relay to confirm its position");
     for (int tenths = 0; tenths < 10 * kPatience.count(); ++tenths) {
       OUTRIDER_TRY(const QueryResult rows,
                    session_->query("SELECT confirmed_flush_lsn >= " + quote_literal(lsn) +
@@ -143,6 +148,33 @@ class DryRun {
     return {};
   }
 
+  struct Counts {
+    std::int64_t old = 0;
+    std::int64_t removable = 0;
+    std::int64_t undated = 0;
+    std::int64_t unselected = 0;
+  };
+
+  Result<Counts> count(CleanupLeaf& leaf) {
+    if (leaf.lacks_bounds()) {
+      OUTRIDER_TRY(const QueryResult bounds, session_->query(part_bounds_sql(leaf.oid)));
+      leaf.bounds = bounds.text(0, "bounds");
+    }
+    const std::string step = "counting the rows of " + shown_text(leaf.name);
+    ShownWait shown(step);
+    Counts counts;
+    for (std::int64_t page = 0; page < leaf.pages; page += kSlicePages) {
+      shown.change(fmt::format("{}: {} %", step, 100 * page / leaf.pages));
+      OUTRIDER_TRY(const QueryResult rows,
+                   session_->query(sql_.count(facts_, leaf, page, page + kSlicePages, mark_)));
+      counts.old += rows.number(0, "old").value_or(0);
+      counts.removable += rows.number(0, "removable").value_or(0);
+      counts.undated += rows.number(0, "undated").value_or(0);
+      counts.unselected += rows.number(0, "unselected").value_or(0);
+    }
+    return counts;
+  }
+
   Result<> tell(std::size_t table) {
     const std::string name = quote_table_name(facts_.tables[table].name);
     const bool whole_days = config_.cleanup.method != CleanupMethod::rows;
@@ -156,15 +188,11 @@ class DryRun {
       if (leaf.table != table || leaf.is_young || (whole_days && leaf.is_day && !leaf.is_over)) {
         continue;
       }
-      if (leaf.lacks_bounds()) {
-        OUTRIDER_TRY(const QueryResult bounds, session_->query(part_bounds_sql(leaf.oid)));
-        leaf.bounds = bounds.text(0, "bounds");
-      }
-      OUTRIDER_TRY(const QueryResult rows, session_->query(sql_.count(facts_, leaf, mark_)));
-      const std::int64_t here = rows.number(0, "old").value_or(0);
-      const std::int64_t gone = rows.number(0, "removable").value_or(0);
-      undated += rows.number(0, "undated").value_or(0);
-      const std::int64_t left_out = rows.number(0, "unselected").value_or(0);
+      OUTRIDER_TRY(const Counts counts, count(leaf));
+      const std::int64_t here = counts.old;
+      const std::int64_t gone = counts.removable;
+      undated += counts.undated;
+      const std::int64_t left_out = counts.unselected;
       unselected += left_out;
       some_stay = some_stay || gone + left_out < here || undated > 0;
       if (!whole_days || !leaf.is_day) {

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/exit_code.h"
+#include "base/loop/shown_wait.h"
 #include "base/text.h"
 #include "commands/control/control_text.h"
 #include "commands/control/status_text.h"
@@ -69,8 +70,11 @@ Result<int> converse(const LoadRequest& request, const CommandFlags& flags) {
   OUTRIDER_TRY(RelayConnection line, ask_or_explain(path, flags, arguments));
   const char* file_option = request.translate ? "--debezium " : "-c ";
   ControlText text(flags, request.path ? file_option + shell_word(*request.path) : "");
+  // From its first line on, the relay tells its progress itself.
+  std::optional<ShownWait> shown(std::in_place, "waiting for the relay");
   while (true) {
     OUTRIDER_TRY(const std::optional<std::string> answer, line.next());
+    shown.reset();
     if (!answer) {
       return fail(ErrorKind::fatal, "the relay ended the connection before the command was done",
                   "see the relay's log, and try again");

@@ -12,7 +12,7 @@
 #include "base/json.h"
 #include "base/result.h"
 #include "commands/shared/relay/control_client.h"
-#include "commands/shared/terminal/progress_line.h"
+#include "base/progress_line.h"
 
 namespace outrider {
 

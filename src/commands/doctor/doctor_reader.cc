@@ -5,6 +5,7 @@
 #include <memory>
 #include <utility>
 
+#include "base/loop/shown_wait.h"
 #include "base/parse_number.h"
 #include "base/text.h"
 #include "commands/shared/database/admin_session.h"
@@ -321,6 +322,7 @@ std::vector<std::string> Reader::event_topics() const {
 void Reader::sink() {
   const SinkQuestion question{in_.pipeline, event_topics(), in_.identity, &in_.checkpoint,
                               flags_.test_event};
+  const ShownWait shown(std::string("asking ") + words_of(in_.pipeline.sink()).name);
   in_.sink_checks = driver_of(in_.pipeline.sink()).run_doctor(question);
 }
 

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "base/text.h"
@@ -202,7 +203,8 @@ class StoredSearch {
       take_record(record, place);
       return Result<>();
     };
-    OUTRIDER_TRY(topics_, verify::scan_topics(topics, options_, *kafka, activity_, take));
+    OUTRIDER_TRY(topics_,
+                 verify::scan_topics(topics, options_, *kafka, activity_, take, shortcut()));
     const bool gaps_matter = std::ranges::any_of(rows_, [this](const FoundRow& row) {
       const Reason reason = verdict_of(row).reason;
       return !row.accounted_for &&
@@ -210,6 +212,22 @@ class StoredSearch {
     });
     return gaps_matter ? verify::rule_out_transactions(topics_, settings, options_, activity_)
                        : Result<>();
+  }
+
+  verify::Shortcut shortcut() const {
+    verify::Shortcut made{scanned_.topics_since_ms, {}};
+    // A topic that the user names may hold this id from any time.
+    for (std::size_t i = 0; i < scanned_.topics.size(); ++i) {
+      if (std::ranges::count(flags_.topics, scanned_.topics[i]) > 0) made.since_ms[i] = 0;
+    }
+    made.lacking = [this]() -> Result<std::set<std::uint32_t>> {
+      std::set<std::uint32_t> topics;
+      for (const FoundRow& row : rows_) {
+        if (row.print && !row.accounted_for && !is_unread(row)) topics.insert(row.facts.topic);
+      }
+      return topics;
+    };
+    return made;
   }
 
   void take_record(const Record& record, verify::RecordPlace place) {

@@ -136,12 +136,13 @@ class Comparison::IdGroup {
 };
 
 Comparison::Comparison(const std::string& spill_directory, Progress progress)
-    : progress_(std::move(progress)),
+    : spill_directory_(spill_directory),
+      progress_(std::move(progress)),
       events_(spill_directory, [this] { return progress_(0); }),
-      rest_(spill_directory, [this] { return progress_(0); }) {}
+      given_(spill_directory, [this] { return progress_(0); }) {}
 
 Result<> Comparison::add_row(const Row& row, const KafkaRecord* expected) {
-  if (expected == nullptr) return add_mismatch(row, {});
+  if (expected == nullptr) return given_.add(packed(row, {}));
   packer_.reset().value(fingerprinter_.of_row(*expected));
   return events_.add(pack_row(packer_, row).bytes());
 }
@@ -152,15 +153,23 @@ Result<> Comparison::add_record(const KafkaRecord& record, RecordPlace place) {
 }
 
 Result<> Comparison::add_dead_letter(std::uint32_t table, std::string_view event_id) {
-  return rest_.add(packer_.reset().ordered(table).text(event_id).value(Side::evidence).bytes());
+  return given_.add(packer_.reset().ordered(table).text(event_id).value(Side::evidence).bytes());
+}
+
+std::string_view Comparison::packed(const Row& row, const Mismatch& mismatch) {
+  packer_.reset().ordered(row.facts.table).text(row.event_id);
+  return pack_row(packer_, row).value(mismatch).bytes();
 }
 
 Result<> Comparison::add_mismatch(const Row& row, const Mismatch& mismatch) {
-  packer_.reset().ordered(row.facts.table).text(row.event_id);
-  return rest_.add(pack_row(packer_, row).value(mismatch).bytes());
+  return rest_->add(packed(row, mismatch));
 }
 
 Result<> Comparison::join_records(const FoundVisitor& found) {
+  delivered_ = 0;
+  first_delivered_.reset();
+  rest_.emplace(spill_directory_, [this] { return progress_(0); });
+  OUTRIDER_TRY(given_.drain([this](std::string_view entry) { return rest_->add(entry); }));
   IdGroup group(*this, found);
   const auto take = [&](std::string_view entry) -> Result<> {
     OUTRIDER_TRY(group.take(Unpacker(entry)));
@@ -175,7 +184,7 @@ Result<> Comparison::finish(const Visitor& visit, const FoundVisitor& found) {
   Row row;
   // The number of dead letters for the current table and event id not yet matched to a row.
   std::uint64_t letters = 0;
-  return rest_.drain([&](std::string_view bytes) -> Result<> {
+  return rest_->drain([&](std::string_view bytes) -> Result<> {
     OUTRIDER_TRY(progress_(0));
     Unpacker entry(bytes);
     const std::uint32_t table = entry.ordered();

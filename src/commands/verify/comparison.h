@@ -40,10 +40,13 @@ class Comparison {
 
   /// Calls `visit` for each row whose record is absent, different or duplicated, in order of table
   /// and event id. Before that it calls `found`, unless that is empty, for each row with a record.
+  /// It may be called again, also after more records were added.
   Result<> finish(const Visitor& visit, const FoundVisitor& found = {});
 
   std::uint64_t size() const { return events_.size(); }
-  std::uint64_t spilled_bytes() const { return events_.spilled_bytes() + rest_.spilled_bytes(); }
+  std::uint64_t spilled_bytes() const {
+    return events_.spilled_bytes() + (rest_ ? rest_->spilled_bytes() : 0);
+  }
   /// delivered() counts the rows found in Kafka, and first_delivered() is the lowest
   /// wraparound-adjusted xid among them. Both are valid from the first call of finish()'s visitor.
   std::uint64_t delivered() const { return delivered_; }
@@ -53,13 +56,17 @@ class Comparison {
   class IdGroup;
 
   Result<> add_mismatch(const Row& row, const Mismatch& mismatch);
+  std::string_view packed(const Row& row, const Mismatch& mismatch);
   Result<> join_records(const FoundVisitor& found);
 
+  const std::string spill_directory_;
   const Progress progress_;
   Fingerprinter fingerprinter_;
   Packer packer_;
   ExternalSort events_;  ///< Outbox rows and Kafka records, sorted by their hashes.
-  ExternalSort rest_;    ///< Mismatches and dead letters, sorted by table and event id.
+  /// Dead letters and unmappable rows, sorted by table and event id.
+  ExternalSort given_;
+  std::optional<ExternalSort> rest_;  ///< The same, and the mismatches of the last finish().
   std::uint64_t delivered_ = 0;
   std::optional<std::uint32_t> first_delivered_;
 };

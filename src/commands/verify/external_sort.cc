@@ -87,14 +87,15 @@ Result<> ExternalSort::drain(const Visitor& visit) {
 Result<> ExternalSort::drain_buffer(const Visitor& visit) {
   std::sort(entries_.begin(), entries_.end());
   for (const std::string_view entry : entries_) OUTRIDER_TRY(visit(entry));
-  entries_.clear();
-  buffer_.clear();
   return {};
 }
 
 Result<> ExternalSort::spill() {
   if (entries_.empty()) return {};
-  return write_run([this](const Visitor& write) { return drain_buffer(write); });
+  OUTRIDER_TRY(write_run([this](const Visitor& write) { return drain_buffer(write); }));
+  entries_.clear();
+  buffer_.clear();
+  return {};
 }
 
 Result<> ExternalSort::write_run(const std::function<Result<>(const Visitor&)>& source) {

@@ -33,7 +33,7 @@ class ExternalSort {
   ExternalSort& operator=(const ExternalSort&) = delete;
 
   Result<> add(std::string_view entry);
-  /// Visits all entries in byte order. Call it once, after the last add().
+  /// Visits all entries in byte order. They stay, so more may be added and all visited again.
   Result<> drain(const Visitor& visit);
 
   std::uint64_t size() const { return size_; }

@@ -106,7 +106,7 @@ Result<std::vector<std::int64_t>> KafkaReader::offsets(const std::string& topic,
     for (std::int32_t i = 0; i < partitions; ++i) {
       const rd_kafka_topic_partition_t& each = list->elems[i];
       if (each.err != kNoError) return each.err;
-      if (each.offset < 0) return RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE;
+      if (each.offset < 0 && which < 0) return RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE;
       found[static_cast<std::size_t>(each.partition)] = each.offset;
     }
     return kNoError;

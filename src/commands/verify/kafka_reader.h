@@ -32,7 +32,8 @@ class KafkaReader {
 
   /// Returns the topic's number of partitions, or 0 if the topic does not exist.
   Result<std::int32_t> partition_count(rd_kafka_topic_t* topic);
-  /// Returns one offset per partition; `which` is RD_KAFKA_OFFSET_BEGINNING or RD_KAFKA_OFFSET_END.
+  /// Returns one offset per partition; `which` is RD_KAFKA_OFFSET_BEGINNING, RD_KAFKA_OFFSET_END or
+  /// a time in milliseconds. The offset is negative if no record is of that time or later.
   Result<std::vector<std::int64_t>> offsets(const std::string& topic, std::int32_t partitions,
                                             std::int64_t which);
   /// Returns the topic's retention and compaction settings, or nothing if the broker withholds

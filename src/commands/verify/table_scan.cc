@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <limits>
 #include <map>
 #include <memory>
 #include <utility>
@@ -294,6 +295,7 @@ WHERE s.plugin = 'pgoutput'
       const auto next = static_cast<std::uint32_t>(result_.topics.size());
       topic = topic_numbers_.emplace(record.topic, next).first;
       result_.topics.emplace_back(record.topic);
+      result_.topics_since_ms.push_back(std::numeric_limits<std::int64_t>::max());
       static_cast<void>(mapper_->count_topic(record.topic));  // The mapper has checked the limit.
     }
     facts.topic = topic->second;
@@ -308,6 +310,8 @@ WHERE s.plugin = 'pgoutput'
         (facts.time_ms == kUnknownTime || record.timestamp_ms < facts.time_ms)) {
       facts.time_ms = record.timestamp_ms;
     }
+    std::int64_t& since_ms = result_.topics_since_ms[facts.topic];
+    since_ms = std::min(since_ms, facts.time_ms);
   }
 
   const PipelineConfig& config_;

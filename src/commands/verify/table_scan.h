@@ -31,6 +31,8 @@ struct UncheckedTable {
 struct ScannedTables {
   std::vector<PagedTable> tables;   ///< The outbox tables, indexed by RowFacts::table.
   std::vector<std::string> topics;  ///< The rows' topics, indexed by RowFacts::topic.
+  /// For each of these topics, the lowest RowFacts::time_ms of its rows.
+  std::vector<std::int64_t> topics_since_ms;
   /// The first `listed` tables are configured by name; the others match a pattern.
   std::size_t listed = 0;
   std::vector<UncheckedTable> unchecked;

@@ -59,8 +59,26 @@ Result<> TopicCheck::gather() {
   OUTRIDER_TRY(add_dead_letters(relay));
   database.reset();
   const RecordVisitor add = std::bind_front(&Comparison::add_record, &comparison_);
-  OUTRIDER_TRY(topics_, scan_topics(scanned_.topics, options_, *kafka, activity_, add));
+  const Shortcut shortcut{scanned_.topics_since_ms, [this] { return lacking_topics(); }};
+  OUTRIDER_TRY(topics_, scan_topics(scanned_.topics, options_, *kafka, activity_, add, shortcut));
   return {};
+}
+
+Result<std::set<std::uint32_t>> TopicCheck::lacking_topics() {
+  activity_.begin("comparing", comparison_.size());
+  std::set<std::uint32_t> topics;
+  const auto take = [&](const Row& row, const Mismatch& mismatch, bool dead_lettered) {
+    const Status status =
+        judge(row.facts, mismatch.kind, {.progress = progress_, .dead_lettered = dead_lettered})
+            .status;
+    if (row.facts.topic != kNoTopic &&
+        (status == Status::undecidable || status == Status::differing)) {
+      topics.insert(row.facts.topic);
+    }
+    return Result<>();
+  };
+  OUTRIDER_TRY(comparison_.finish(take));
+  return topics;
 }
 
 Result<> TopicCheck::add_dead_letters(RelayState& relay) {

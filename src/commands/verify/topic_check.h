@@ -5,7 +5,9 @@
 // constructor's arguments must outlive the object.
 #pragma once
 
+#include <cstdint>
 #include <functional>
+#include <set>
 #include <vector>
 
 #include "commands/verify/relay_state.h"
@@ -37,6 +39,8 @@ class TopicCheck {
 
  private:
   Result<> add_dead_letters(RelayState& relay);
+  /// The topics of the rows that nothing accounts for so far.
+  Result<std::set<std::uint32_t>> lacking_topics();
   Result<Verdict> verdict_of(const Row& row, const Mismatch& mismatch, bool dead_lettered);
 
   const PipelineConfig& config_;

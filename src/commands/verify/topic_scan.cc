@@ -48,8 +48,11 @@ class TopicScan {
   TopicScan(const TopicScan&) = delete;
   TopicScan& operator=(const TopicScan&) = delete;
 
-  Result<std::vector<TopicState>> run(const std::vector<std::string>& names) {
-    for (const std::string& name : names) OUTRIDER_TRY(look_up(name));
+  Result<std::vector<TopicState>> run(const std::vector<std::string>& names,
+                                      const std::vector<std::int64_t>& since_ms = {}) {
+    for (std::size_t i = 0; i < names.size(); ++i) {
+      OUTRIDER_TRY(look_up(names[i], i < since_ms.size() ? since_ms[i] : kUnknownTime));
+    }
     std::uint64_t offsets = 0;
     for (auto& [place, cursor] : cursors_) {
       if (rd_kafka_consume_start_queue(cursor.topic, place.second, cursor.start,
@@ -70,6 +73,15 @@ class TopicScan {
       OUTRIDER_TRY(states.emplace_back(), state_of(name));
     }
     return states;
+  }
+
+  /// The topics of which the scan left out older records.
+  const std::set<std::string_view>& shortened() const { return shortened_; }
+
+  bool has_read(std::string_view topic, RecordPlace place) const {
+    const auto found = cursors_.find({topic, place.partition});
+    return found != cursors_.end() && place.offset >= found->second.start &&
+           place.offset < found->second.next;
   }
 
  private:
@@ -98,15 +110,24 @@ class TopicScan {
            std::string(place.first) + "\"";
   }
 
-  Result<> look_up(const std::string& name) {
+  Result<> look_up(const std::string& name, std::int64_t since_ms) {
     rd_kafka_topic_t* topic =
         rd_kafka_topic_new(client_.instance().client(), name.c_str(), nullptr);
     if (topic == nullptr) return fail(kafka_error(rd_kafka_last_error(), cannot_read({name, 0})));
     handles_.emplace_back(topic);
     OUTRIDER_TRY(const std::int32_t count, client_.partition_count(topic));
     if (count == 0) return {};
-    OUTRIDER_TRY(const auto starts, client_.offsets(name, count, RD_KAFKA_OFFSET_BEGINNING));
+    OUTRIDER_TRY(auto starts, client_.offsets(name, count, RD_KAFKA_OFFSET_BEGINNING));
     OUTRIDER_TRY(const auto ends, client_.offsets(name, count, RD_KAFKA_OFFSET_END));
+    if (since_ms > kClockSkewMs) {
+      OUTRIDER_TRY(const auto sought, client_.offsets(name, count, since_ms - kClockSkewMs));
+      for (std::size_t i = 0; i < starts.size(); ++i) {
+        const std::int64_t start = sought[i] < 0 ? ends[i] : std::min(sought[i], ends[i]);
+        if (start <= starts[i]) continue;
+        starts[i] = start;
+        shortened_.insert(name);
+      }
+    }
     for (std::size_t i = 0; i < starts.size(); ++i) {
       const auto partition = static_cast<std::int32_t>(i);
       cursors_[{name, partition}] = {.topic = topic,
@@ -280,6 +301,7 @@ class TopicScan {
   std::vector<TopicHandle> handles_;
   /// The read state of each partition. The caller owns the topic names in the keys.
   std::map<Place, Cursor> cursors_;
+  std::set<std::string_view> shortened_;
   std::size_t reading_ = 0;
   KafkaRecord record_;
 };
@@ -288,8 +310,23 @@ class TopicScan {
 
 Result<std::vector<TopicState>> scan_topics(const std::vector<std::string>& topics,
                                             const Options& options, KafkaReader& client,
-                                            Activity& activity, const RecordVisitor& visit) {
-  return TopicScan(options, client, activity, visit).run(topics);
+                                            Activity& activity, const RecordVisitor& visit,
+                                            const Shortcut& shortcut) {
+  TopicScan recent(options, client, activity, visit);
+  OUTRIDER_TRY(std::vector<TopicState> states, recent.run(topics, shortcut.since_ms));
+  if (recent.shortened().empty()) return states;
+  OUTRIDER_TRY(std::set<std::uint32_t> lacking, shortcut.lacking());
+  std::erase_if(lacking, [&](std::uint32_t i) { return !recent.shortened().contains(topics[i]); });
+  if (lacking.empty()) return states;
+  std::vector<std::string> names;
+  for (const std::uint32_t index : lacking) names.push_back(topics[index]);
+  const RecordVisitor visit_new = [&](const KafkaRecord& record, RecordPlace place) {
+    return recent.has_read(record.topic, place) ? Result<>() : visit(record, place);
+  };
+  OUTRIDER_TRY(auto whole, TopicScan(options, client, activity, visit_new).run(names));
+  auto next = whole.begin();
+  for (const std::uint32_t index : lacking) states[index] = std::move(*next++);
+  return states;
 }
 
 Result<> rule_out_transactions(std::vector<TopicState>& topics, const ProducerSettings& settings,

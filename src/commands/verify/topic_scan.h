@@ -6,7 +6,9 @@
 // partition makes no progress.
 #pragma once
 
+#include <cstdint>
 #include <functional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -18,11 +20,21 @@ namespace outrider::verify {
 /// Receives each Kafka record. Its string views are valid only during the call.
 using RecordVisitor = std::function<Result<>(const KafkaRecord&, RecordPlace)>;
 
-/// Passes every record of `topics`, which must be distinct, to `visit`. Returns the topics' states
-/// in the same order.
+/// Lets a scan begin at the records of the rows that are asked about. A row's time only suggests
+/// where its record is, so the rest of a topic is read after all if a row is not found.
+struct Shortcut {
+  /// For the first topics, the lowest RowFacts::time_ms of their rows. Others are read whole.
+  std::vector<std::int64_t> since_ms;
+  /// Returns the indexes of the topics that have not yet shown a wanted record.
+  std::function<Result<std::set<std::uint32_t>>()> lacking;
+};
+
+/// Passes records of `topics`, which must be distinct, to `visit`, each at most once. Returns the
+/// topics' states in the same order. The part of a topic that was left out counts as trimmed.
 Result<std::vector<TopicState>> scan_topics(const std::vector<std::string>& topics,
                                             const Options& options, KafkaReader& client,
-                                            Activity& activity, const RecordVisitor& visit);
+                                            Activity& activity, const RecordVisitor& visit,
+                                            const Shortcut& shortcut = {});
 
 /// Rereads the topics that have offset gaps, and keeps only the gaps that transactions do not
 /// explain: aborted records and transaction markers skip offsets just as compaction does.

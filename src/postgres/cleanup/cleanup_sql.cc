@@ -408,16 +408,19 @@ std::string CleanupSql::remove(const CleanupFacts& facts, const CleanupLeaf& lea
 }
 
 std::string CleanupSql::count(const CleanupFacts& facts, const CleanupLeaf& leaf,
+                              std::int64_t first, std::int64_t end,
                               const CleanupMark& mark) const {
   const CleanupTable& table = facts.tables[leaf.table];
+  const std::string rows = rows_of(table, leaf) + " AND " + in_pages_sql(first, end);
+  // The form for a backfill holds only these rows' receipts, however many share their seconds.
   return fmt::format(
       "{5}"
       "SELECT pg_catalog.count(*) FILTER (WHERE {0}) AS old, pg_catalog.count(*) FILTER (WHERE {0} "
       "AND {1}) AS removable, pg_catalog.count(*) FILTER (WHERE {2}) AS undated, "
       "pg_catalog.count(*) FILTER (WHERE {0} AND NOT {4}) AS unselected FROM {3}",
       old_enough(table), removable_sql(table, leaf, mark), undated(table),
-      with_receipts_sql(table, rows_of(table, leaf), old_enough(table)), table.selected,
-      join_settings_for(table));
+      with_receipts_sql(table, rows, old_enough(table), true), table.selected,
+      join_settings_for(table, true));
 }
 
 std::string CleanupSql::as_owner(const CleanupTable& table) const {

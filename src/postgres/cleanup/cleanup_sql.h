@@ -50,9 +50,9 @@ class CleanupSql {
   /// meant to go, which is NULL where no trigger can keep any.
   std::string remove(const CleanupFacts& facts, const CleanupLeaf& leaf, const DueMap::Step& step,
                      const CleanupMark& mark) const;
-  /// Counts instead, over all pages: `old`, `removable`, `undated`, `unselected`.
-  std::string count(const CleanupFacts& facts, const CleanupLeaf& leaf,
-                    const CleanupMark& mark) const;
+  /// Counts instead, in a range of pages: `old`, `removable`, `undated`, `unselected`.
+  std::string count(const CleanupFacts& facts, const CleanupLeaf& leaf, std::int64_t first,
+                    std::int64_t end, const CleanupMark& mark) const;
 
   /// Drops or detaches one partition, unless a row of it is not known to be published: then the
   /// statement fails with kNotPublished and changes nothing. The error's detail is the number of

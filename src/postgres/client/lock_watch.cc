@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/loop/shown_wait.h"
 #include "base/text.h"
 
 namespace outrider {
@@ -176,7 +177,7 @@ OnLockWait noted_lock_waits(std::string who, NoteSink note) {
 void print_lock_wait(const LockWait& wait) {
   if (wait.repeated) return;
   std::fflush(stdout);
-  std::fprintf(stderr, "outrider: waiting for %s to end its transaction\n", wait.holders.c_str());
+  ShownWait::print(fmt::format("outrider: waiting for {} to end its transaction\n", wait.holders));
 }
 
 }  // namespace outrider

@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/loop/shown_wait.h"
 #include "postgres/client/lock_watch.h"
 
 namespace outrider {
@@ -13,6 +14,7 @@ namespace {
 constexpr std::chrono::milliseconds kBriefLockWait{250};
 constexpr std::chrono::milliseconds kBriefLockWatchDelay{100};
 constexpr std::chrono::milliseconds kLockRetryPause{2'000};
+constexpr char kWaitingForServer[] = "waiting for PostgreSQL";
 
 bool is_lock_conflict(const Error& error) {
   return error.code == kLockNotAvailable || error.code == "40P01";
@@ -113,6 +115,8 @@ Result<> SqlSession::try_change(const std::function<Result<>()>& work) {
 }
 
 Result<> SqlSession::wait_until_idle() {
+  std::optional<ShownWait> shown;
+  if (own_loop_) shown.emplace(kWaitingForServer);
   while (connection_->state() != Connection::State::idle) {
     OUTRIDER_TRY(turn(connection_->deadline()));
   }
@@ -120,6 +124,8 @@ Result<> SqlSession::wait_until_idle() {
 }
 
 Result<> SqlSession::pause(std::chrono::milliseconds time) {
+  std::optional<ShownWait> shown;
+  if (own_loop_) shown.emplace(kWaitingForServer);
   const MonoTime end = clock_.now().mono + time;
   while (clock_.now().mono < end) {
     OUTRIDER_TRY(turn(end));

@@ -2,7 +2,7 @@
 //
 // For commands (init, doctor, verify, demo), not part of the relay's loop. Blocks, by default at
 // most kStatementTimeout a statement. A session from open() has a loop of its own: SIGINT and
-// SIGTERM end its waits, and a statement that waits for a lock names its holder.
+// SIGTERM end its waits, a terminal shows them, and one for a lock names its holder.
 // Errors: those of the connection and of the server, with the SQLSTATE.
 #pragma once
 

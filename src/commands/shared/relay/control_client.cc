@@ -1,5 +1,6 @@
 #include "commands/shared/relay/control_client.h"
 
+#include "base/loop/shown_wait.h"
 #include "commands/shared/relay/relay_connection.h"
 #include "commands/shared/terminal/shown_text.h"
 #include "formats/debezium/connector_import.h"
@@ -7,6 +8,11 @@
 #include "service/daemon/exit_note.h"
 
 namespace outrider {
+namespace {
+
+constexpr char kWaitingForRelay[] = "waiting for the relay";
+
+}  // namespace
 
 Result<std::string> control_socket_path(const LoadRequest& request, const CommandFlags& flags) {
   if (!flags.socket.empty()) {
@@ -49,6 +55,8 @@ Result<RelayReply> query_relay(const std::string& socket, std::string_view comma
                                std::size_t rows_max,
                                const std::function<Result<>(const JsonDom&)>& on_progress) {
   OUTRIDER_TRY(RelayConnection line, RelayConnection::ask(socket, command, arguments));
+  std::optional<ShownWait> shown;
+  if (!on_progress) shown.emplace(kWaitingForRelay);
   RelayReply reply;
   while (true) {
     OUTRIDER_TRY(const std::optional<std::string> text, line.next());
@@ -73,6 +81,7 @@ Result<std::optional<JsonDom>> relay_status(const std::string& socket) {
   Result<RelayConnection> line = RelayConnection::ask(socket, "status", {});
   if (!line && line.error().kind == ErrorKind::configuration) return fail(line.error());
   if (!line) return std::optional<JsonDom>();
+  const ShownWait shown(kWaitingForRelay);
   while (true) {
     OUTRIDER_TRY(const std::optional<std::string> text, line->next());
     if (!text) return std::optional<JsonDom>();  // It has just exited.

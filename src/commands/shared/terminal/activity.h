@@ -11,8 +11,8 @@
 
 #include "base/clock.h"
 #include "base/loop/event_loop.h"
+#include "base/progress_line.h"
 #include "base/result.h"
-#include "commands/shared/terminal/progress_line.h"
 
 namespace outrider::verify {
 

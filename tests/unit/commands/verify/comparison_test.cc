@@ -46,6 +46,16 @@ TEST_F(SharedId, OneRecordAccountsForTheOldestOfAnyNumberOfEqualRows) {
   EXPECT_EQ(found.front(), Found(1, Kind::absent, false));
 }
 
+TEST_F(SharedId, ASecondResultCountsTheRecordsThatCameSinceTheFirst) {
+  row(make("k", "a"));
+  row(make("k", "b"));
+  record(make("k", "a"));
+  EXPECT_THAT(finish(), ElementsAre(Found(1, Kind::absent, false)));
+  record(make("k", "b"));
+  EXPECT_THAT(finish(), ElementsAre());
+  EXPECT_EQ(comparison_.delivered(), 2U);
+}
+
 TEST_F(SharedId, ADuplicateOfOneRowDoesNotHideTheLossOfAnother) {
   row(make("k", "a"));
   row(make("k", "b"));

@@ -32,6 +32,22 @@ TEST(ExternalSort, AgreesWithSortingInMemoryForAnyBufferAndAnyBytes) {
   }
 }
 
+TEST(ExternalSort, KeepsItsEntriesAfterAVisitAndTakesMore) {
+  for (const std::size_t buffer : {40U, 8'000U}) {
+    ExternalSort sort(::testing::TempDir(), carry_on, buffer);
+    std::string seen;
+    const auto note = [&seen](std::string_view entry) {
+      seen += entry;
+      return carry_on();
+    };
+    for (const char* entry : {"d", "b", "e"}) ASSERT_TRUE(sort.add(entry));
+    ASSERT_TRUE(sort.drain(note));
+    for (const char* entry : {"c", "a"}) ASSERT_TRUE(sort.add(entry));
+    ASSERT_TRUE(sort.drain(note));
+    EXPECT_EQ(seen, "bdeabcde") << buffer;
+  }
+}
+
 TEST(ExternalSort, NeedsItsDirectoryOnlyWhenTheBufferIsFull) {
   ExternalSort sort("/no/such/directory", carry_on, 100);
   ASSERT_TRUE(sort.add(std::string(60, 'a')));

@@ -1,4 +1,4 @@
-#include "commands/shared/terminal/progress_line.h"
+#include "base/progress_line.h"
 
 #include <sys/ioctl.h>
 #include <unistd.h>
