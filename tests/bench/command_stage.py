@@ -47,6 +47,8 @@ class CommandStage(ReceiptStage):
         self.tables = ["outbox", *(f"outbox_{n}" for n in range(1, tables))]
         for table in self.tables[1:]:
             self.sql(f"CREATE TABLE {table} (LIKE outbox INCLUDING ALL)")
+        # The dry run asks for it, and no relay cleans up here.
+        self.sql(f"GRANT DELETE ON ALL TABLES IN SCHEMA public TO {self.slot}")
         self.configure(_OVER)
         if tables > 1:
             self.configure({"outbox": {"tables": ["public.outbox", "public.outbox_*"]}})

@@ -23,8 +23,9 @@ DRY_RUN = ("cleanup", "--dry-run", "--set", "cleanup.retention_ms=60000")
 def stage(postgres):
     """The broker is its own, so that all that it sends is for the command."""
     with KafkaBroker() as kafka, CommandStage(postgres, kafka) as made:
-        # Uncompressed, so that the records outweigh what the broker says beside them.
-        made.configure({"kafka": {"properties": {"compression.codec": "none"}}}).start()
+        # A fetch gets whole batches, and those of a backlog would each hold a day of these rows.
+        small = {"compression.codec": "none", "batch.num.messages": 20}
+        made.configure({"kafka": {"properties": small}}).start()
         made.write_days(ROWS)
         made.wait_published(ROWS)
         made.stop()  # The next relay remembers no event.
