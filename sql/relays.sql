@@ -24,7 +24,8 @@ CREATE TABLE IF NOT EXISTS outrider.pauses (
   paused_at timestamptz NOT NULL DEFAULT pg_catalog.clock_timestamp()
 );
 
--- A row names a discarded event by its place in the WAL, and has no payload.
+-- A row names a discarded event by its id and its place in the WAL, and has no payload. A polled
+-- row has no such place, and gets an empty system_id.
 CREATE TABLE IF NOT EXISTS outrider.discards (
   system_id            text        NOT NULL,
   slot                 text        NOT NULL,
@@ -33,8 +34,19 @@ CREATE TABLE IF NOT EXISTS outrider.discards (
   commit_time          timestamptz NOT NULL,
   event_id             bytea       NOT NULL,
   discarded_at         timestamptz NOT NULL DEFAULT pg_catalog.now(),
+  table_name           bytea,
+  sent_at              timestamptz, -- when "outrider republish" delivered the event all the same
   PRIMARY KEY (system_id, slot, commit_lsn, index_in_transaction, commit_time)
 );
+-- Even with IF NOT EXISTS, ALTER TABLE would first lock the table.
+DO $columns$
+BEGIN
+  IF NOT EXISTS (SELECT FROM pg_catalog.pg_attribute
+                 WHERE attrelid = 'outrider.discards'::regclass AND attname = 'sent_at') THEN
+    ALTER TABLE outrider.discards ADD table_name bytea, ADD sent_at timestamptz;
+  END IF;
+END
+$columns$;
 
 -- A row counts only while its WAL sender holds the slot, so it need not survive a crash.
 CREATE UNLOGGED TABLE IF NOT EXISTS outrider.active_relays (

@@ -41,7 +41,7 @@ Result<std::vector<RelayView>> ask_about_event(const std::string& socket,
   std::vector<RelayView> views;
   for (const JsonDom& each : reply.result["pipelines"].elements()) {
     for (EventAnswer& event : views.emplace_back(view_of(each)).events) {
-      if (!event.number || !event.behind.empty()) continue;
+      if (!event.number || !event.was_set_aside() || !event.behind.empty()) continue;
       const JsonDom letter =
           first_letter(socket, event.pipeline, {{"number", {std::to_string(*event.number)}}});
       if (event.state == event_state::kDeadLetter) {

@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
+#include <iterator>
 #include <set>
 #include <utility>
 
@@ -18,9 +20,9 @@
 namespace outrider::trace {
 namespace {
 
-using verify::Reason;
+using Lookup = EventFacts::Record;
+using Progress = EventFacts::Progress;
 using verify::RelayProgress;
-using verify::Status;
 
 /// How long to wait for a healthy relay to advance its slot past the latest commit.
 constexpr std::int64_t kCatchUpSeconds = 3;
@@ -55,32 +57,31 @@ class StoredSearch {
     OUTRIDER_TRY(read_database());
     if (kafka_can_tell()) {
       const Result<> read = read_kafka();
-      if (!read && (rows_.empty() || read.error().code == verify::kInterruptedCode)) {
+      if (!read &&
+          ((rows_.empty() && others_.empty()) || read.error().code == verify::kInterruptedCode)) {
         return fail(read.error());
       }
       if (!read) kafka_error_ = describe(read.error());
     }
-    for (const FoundRow& row : rows_) {
-      if (!row.accounted_for) answers_.push_back(explain_absence(row));
-    }
-    for (const std::uint32_t table : scanned_.filtered_in) {
-      EventAnswer& answer = answers_.emplace_back(new_answer());
-      answer.set_row("");
-      answer.table = quote_table_name(scanned_.tables[table].name);
-    }
-    if (answers_.empty() && !scanned_.unchecked.empty()) {
+    std::vector<EventAnswer> answers;
+    for (const FoundRow& row : rows_) answers.emplace_back(row.answer).facts = facts_of(row);
+    std::ranges::move(others_, std::back_inserter(answers));
+    if (answers.empty() && !scanned_.unchecked.empty()) {
       return fail(scanned_.unchecked.front().why);
     }
-    return std::move(answers_);
+    for (EventAnswer& answer : answers) explain(answer);
+    return answers;
   }
 
  private:
   struct FoundRow {
     verify::RowFacts facts;
-    std::optional<verify::Fingerprint> print;
+    std::optional<verify::Fingerprint> print;  ///< Nothing if the row gives no record.
     EventAnswer answer;
-    bool accounted_for = false;
-    std::string receipt = {};  ///< A word of row_receipt, if the table has receipts.
+
+    /// Whether a record in Kafka could still change the answer. A stored dead letter is retried
+    /// from there, whereas one in a topic can only be republished.
+    bool is_open() const { return answer.facts.record != Lookup::found && !answer.number; }
   };
 
   EventAnswer new_answer() const {
@@ -97,9 +98,7 @@ class StoredSearch {
       return row_receipt_sql(table, fmt::format("'{}'", row_receipt::kNone));
     });
     const auto take = [this](const verify::Row& row, const Record* record) {
-      FoundRow& found = rows_.emplace_back(FoundRow{row.facts, {}, new_answer()});
-      found.answer.id = row.event_id;
-      found.receipt = row.known;
+      FoundRow& found = add_row(row);
       if (record != nullptr) {
         found.print = fingerprinter_.of_row(*record);
         found.answer.topic = record->topic;
@@ -108,22 +107,38 @@ class StoredSearch {
     };
     OUTRIDER_TRY(scanned_,
                  verify::scan_tables(config_, options_, known, database_, activity_, take));
+    for (const verify::Row& row : scanned_.filtered) add_row(row).answer.facts.is_filtered = true;
     for (FoundRow& row : rows_) {
       row.answer.table = quote_table_name(scanned_.tables[row.facts.table].name);
     }
     return {};
   }
 
+  FoundRow& add_row(const verify::Row& row) {
+    FoundRow& found = rows_.emplace_back(FoundRow{row.facts, {}, new_answer()});
+    if (!row.event_id.empty()) found.answer.id = row.event_id;
+    found.answer.row_time_ms = row.facts.time_ms;
+    found.answer.facts.receipt = receipt_fact(
+        row.known, std::ranges::all_of(receipts_.tables, &RegisteredTable::is_current));
+    return found;
+  }
+
   Result<> await_relay(verify::RelayState& state) {
-    const auto with = [this](const char* word) {
-      return std::ranges::count(rows_, word, &FoundRow::receipt);
+    using Receipt = EventFacts::Receipt;
+    const auto any_row = [this](const auto& holds) {
+      return std::ranges::any_of(rows_, [&holds](const FoundRow& row) {
+        return !row.answer.facts.is_filtered && holds(row.answer.facts.receipt);
+      });
     };
-    if (with(row_receipt::kSent) == std::ssize(rows_)) return {};
+    if (!any_row([](Receipt receipt) { return receipt != Receipt::settled; })) return {};
     if (!receipts_.tables.empty() && options_.wait_seconds > 0) {
       options_.wait_seconds = kReceiptCatchUpSeconds;
     }
     OUTRIDER_TRY(progress_, state.await_progress());
-    if (with(row_receipt::kNone) == 0) return {};
+    const auto is_lacking = [](Receipt each) {
+      return each == Receipt::none || each == Receipt::stale;
+    };
+    if (!any_row(is_lacking)) return {};
     // A row that was in flight may have its receipt now. The second scan orders transactions from
     // a later one, so its rows are shifted to match the progress.
     const std::uint32_t base = scanned_.xid_base;
@@ -136,51 +151,81 @@ class StoredSearch {
   Result<> read_database() {
     OUTRIDER_TRY(read_rows());
     verify::RelayState state(config_, options_, scanned_, database_, nullptr, activity_);
-    if (!rows_.empty()) {
-      // Continue with the event id as the table spells it: the user may have typed an upper-case
-      // UUID.
-      if (flags_.key.empty()) options_.event_ids->front() = rows_.front().answer.id;
-      OUTRIDER_TRY(await_relay(state));
+    if (flags_.key.empty()) {
+      // The table may spell the id otherwise than the user has, as with an upper-case UUID.
+      options_.event_ids = spellings_of(flags_.id);
+      if (!rows_.empty()) options_.event_ids->push_back(rows_.front().answer.id);
     }
+    OUTRIDER_TRY(await_relay(state));
     if (relay_ != nullptr && relay_->in_snapshot) progress_ = {RelayProgress::State::snapshot, 0};
-    return state.read_dead_letters(letter_visitor());
+    OUTRIDER_TRY(state.read_dead_letters(letter_visitor()));
+    return read_discards(state);
   }
 
   verify::LetterVisitor letter_visitor() {
     return [this](const verify::Letter& letter) {
-      if (flags_.key.empty() ? letter.event_id != options_.event_ids->front()
-                             : letter.key != flags_.key)
+      if (flags_.key.empty() ? std::ranges::count(*options_.event_ids, letter.event_id) == 0
+                             : std::ranges::count(spellings_of(flags_.key), letter.key) == 0) {
         return Result<>();
-      EventAnswer& answer = answers_.emplace_back(new_answer());
+      }
+      const auto row = std::ranges::find_if(rows_, [&letter](const FoundRow& each) {
+        return each.answer.table == letter.table && each.answer.id == letter.event_id &&
+               each.answer.facts.letter != EventFacts::Letter::stored;
+      });
+      EventAnswer& answer = row != rows_.end() ? row->answer : others_.emplace_back(new_answer());
       answer.id = letter.event_id;
       answer.table = letter.table;
       answer.number = letter.number;
-      answer.set_dead_letter(letter.reason, letter.error, config_.dead_letters.topic);
-      for (FoundRow& row : rows_)
-        row.accounted_for |= row.answer.table == letter.table && row.answer.id == letter.event_id;
+      answer.cause = letter.error;
+      answer.add_letter(parse_dead_letter_reason(letter.reason).value_or(DeadLetterReason::refused),
+                        letter.attempts);
       return Result<>();
     };
   }
 
-  bool may_be_unread(const FoundRow& row) const {
-    return verify::judge(row.facts, {}, {.progress = progress_}).status == Status::not_yet_relayed;
+  Result<> read_discards(verify::RelayState& state) {
+    std::vector<Discard> discards;
+    const auto take = [&discards](const Discard& discard) {
+      discards.push_back(discard);
+      return Result<>();
+    };
+    OUTRIDER_TRY(const EventFacts unlisted, state.read_discards(take));
+    FoundEvents all;
+    for (const FoundRow& row : rows_) all.events.push_back(row.answer);
+    std::ranges::move(others_, std::back_inserter(all.events));
+    if (unlisted.discarded == EventFacts::Discarded::no) {
+      all.add_discards(discards, flags_.key.empty());
+    }
+    for (EventAnswer& each : all.events) {
+      each.pipeline = config_.name;
+      each.facts.letter = std::max(each.facts.letter, unlisted.letter);
+    }
+    for (std::size_t i = 0; i < rows_.size(); ++i) rows_[i].answer = std::move(all.events[i]);
+    others_.assign(all.events.begin() + std::ssize(rows_), all.events.end());
+    return {};
   }
 
   /// Returns true if the relay has certainly not read this row. The slot shows only that the row
   /// may be unread. The proof is that the relay's in-memory event history goes back to before the
   /// row was written, yet does not list it.
   bool is_unread(const FoundRow& row) const {
-    return may_be_unread(row) && relay_ != nullptr && row.facts.time_ms != verify::kUnknownTime &&
+    const Progress progress = verify::progress_fact(row.facts, progress_);
+    return (progress == Progress::pending || progress == Progress::ahead) && relay_ != nullptr &&
+           row.answer.facts.receipt != EventFacts::Receipt::settled &&
+           row.facts.time_ms != kUnknownTime &&
            rfc3339_text(row.facts.time_ms).value_or("") > relay_->complete_since;
   }
 
   bool kafka_can_tell() const {
     if (!capabilities_of(config_.sink()).verifiable) return false;
     if (rows_.empty()) {
-      return answers_.empty() && !(flags_.topics.empty() && config_.dead_letters.topic.empty());
+      const auto has_number = [](const EventAnswer& each) { return each.number.has_value(); };
+      return std::ranges::none_of(others_, has_number) &&
+             !(flags_.topics.empty() && config_.dead_letters.topic.empty());
     }
     return std::ranges::any_of(rows_, [this](const FoundRow& row) {
-      return !row.accounted_for && (!is_unread(row) || relay_->broker_works);
+      if (row.answer.facts.is_filtered) return !flags_.topics.empty();
+      return row.is_open() && (!is_unread(row) || relay_->broker_works);
     });
   }
 
@@ -206,9 +251,8 @@ class StoredSearch {
     OUTRIDER_TRY(topics_,
                  verify::scan_topics(topics, options_, *kafka, activity_, take, shortcut()));
     const bool gaps_matter = std::ranges::any_of(rows_, [this](const FoundRow& row) {
-      const Reason reason = verdict_of(row).reason;
-      return !row.accounted_for &&
-             (reason == Reason::compaction || reason == Reason::unknown_policy);
+      const Lookup lookup = facts_of(row).record;
+      return row.is_open() && (lookup == Lookup::compaction || lookup == Lookup::unknown_policy);
     });
     return gaps_matter ? verify::rule_out_transactions(topics_, settings, options_, activity_)
                        : Result<>();
@@ -223,7 +267,10 @@ class StoredSearch {
     made.lacking = [this]() -> Result<std::set<std::uint32_t>> {
       std::set<std::uint32_t> topics;
       for (const FoundRow& row : rows_) {
-        if (row.print && !row.accounted_for && !is_unread(row)) topics.insert(row.facts.topic);
+        const bool is_discarded = row.answer.facts.discarded == EventFacts::Discarded::yes;
+        if (row.print && row.is_open() && !is_discarded && !is_unread(row)) {
+          topics.insert(row.facts.topic);
+        }
       }
       return topics;
     };
@@ -241,86 +288,69 @@ class StoredSearch {
         row = &each;
       }
     }
-    if (row != nullptr) {
-      if (std::exchange(row->accounted_for, true) && answers_.size() >= FoundEvents::kShownMax)
-        return;
-    } else if (std::ranges::count(flags_.topics, record.topic) == 0 ||
-               !has_id(record, options_.event_ids->front()) ||
-               answers_.size() >= FoundEvents::kShownMax) {
-      return;
-    }
-    EventAnswer& answer = answers_.emplace_back(row != nullptr ? row->answer : new_answer());
-    answer.set(event_state::kDelivered, "", "Its record is in Kafka.");
-    answer.source = "kafka";
+    EventAnswer* const found = row != nullptr ? answer_for(*row) : answer_for(record);
+    if (found == nullptr) return;
+    EventAnswer& answer = *found;
+    answer.facts.record = Lookup::found;
     answer.topic = record.topic;
     answer.partition = place.partition;
     answer.offset = place.offset;
     answer.time = rfc3339_text(record.timestamp_ms).value_or("");
   }
 
-  verify::Verdict verdict_of(const FoundRow& row) const {
-    const auto now = std::chrono::floor<std::chrono::milliseconds>(activity_.now().wall);
-    const bool read = row.facts.topic < topics_.size();
-    return verify::judge(row.facts, verify::Mismatch::Kind::absent,
-                         {.topic = read ? &topics_[row.facts.topic] : nullptr,
-                          .progress = progress_,
-                          .now_ms = now.time_since_epoch().count()});
+  /// Returns the answer that a record of this row goes into, or null if there are too many.
+  EventAnswer* answer_for(FoundRow& row) {
+    if (row.answer.facts.record != Lookup::found) return &row.answer;
+    return others_.size() < FoundEvents::kShownMax ? &others_.emplace_back(row.answer) : nullptr;
   }
 
-  void explain_wait(const FoundRow& row, EventAnswer& answer) const {
-    if (progress_.state == RelayProgress::State::snapshot) {
-      answer.set(event_state::kWaiting, "snapshot",
-                 "It is safe in the outbox table. The snapshot of older rows is not finished.");
-    } else if (is_unread(row) || !topics_.empty()) {
-      answer.set_row("backlog");
-    } else {
-      answer.set(event_state::kWaiting, "unconfirmed",
-                 "It is safe in PostgreSQL. The relay is behind, and may not have sent it yet.");
+  /// Likewise for a record that no row gives. It counts only in a topic that the user has named.
+  EventAnswer* answer_for(const Record& record) {
+    const auto id =
+        std::ranges::find_if(*options_.event_ids, std::bind_front(has_id, std::cref(record)));
+    if (std::ranges::count(flags_.topics, record.topic) == 0 || id == options_.event_ids->end()) {
+      return nullptr;
     }
-    answer.cause = relay_ != nullptr ? relay_->cause : "no active relay answered this command";
-    if (relay_ != nullptr && relay_->behind != answer.id) answer.behind = relay_->behind;
-  }
-
-  EventAnswer explain_absence(const FoundRow& row) const {
-    EventAnswer answer = row.answer;
-    answer.source = "table";
-    const auto unknown = [&answer](const char* reason, const std::string& why) {
-      answer.set(event_state::kUnknown, reason, "Its row is in the outbox table. " + why);
+    const auto lacks_record = [&id](const EventAnswer& each) {
+      return each.id == *id && each.facts.record != Lookup::found && !each.number;
     };
-    const verify::Verdict verdict = verdict_of(row);
-    // A topic that lacks the record counts for more than its receipt.
-    if ((row.receipt == row_receipt::kSent && row.print && verdict.status != Status::missing) ||
-        row.receipt == row_receipt::kAccepted) {
-      answer.set_row(row.receipt);
-      answer.cause = kafka_error_;
-    } else if (verdict.status == Status::not_yet_relayed) {
-      explain_wait(row, answer);
-    } else if (progress_.state == RelayProgress::State::no_slot) {
-      unknown("no_slot", "There is no usable replication slot that could deliver it.");
-    } else if (!row.print) {
-      unknown("unmappable", "This configuration cannot send it, and it has no dead letter.");
-    } else if (row.receipt == row_receipt::kNone &&
-               std::ranges::all_of(receipts_.tables, &RegisteredTable::is_current)) {
-      answer.set_row("missing");
-    } else if (topics_.empty() || !kafka_error_.empty()) {
-      unknown("passed",
-              fmt::format("The relay has passed it, so it was delivered unless it was discarded as "
-                          "a dead letter{}. {} cannot be searched to confirm that.",
-                          polls(config_) ? "" : " or is older than the replication slot",
-                          words_of(config_.sink()).name));
-      answer.cause = kafka_error_;
-    } else if (verdict.status == Status::missing) {
-      unknown("missing",
-              "The relay has passed it, but it is not in its topic. It may be older than the "
-              "replication slot, or a discarded dead letter.");
-    } else if (verdict.reason == Reason::open_transaction) {
-      unknown("open_transaction", "An open Kafka transaction hides the end of its topic.");
-    } else {
-      const char* remover = verdict.reason == Reason::retention ? "retention" : "compaction";
-      unknown(remover,
-              fmt::format("It is not in its topic, where {} may have removed it.", remover));
+    // With several tables, the record may be that of another event with this id.
+    if (scanned_.tables.size() == 1) {
+      if (rows_.size() == 1 && lacks_record(rows_.front().answer)) return &rows_.front().answer;
+      const auto other = std::ranges::find_if(others_, lacks_record);
+      if (other != others_.end()) return &*other;
     }
-    return answer;
+    if (others_.size() >= FoundEvents::kShownMax) return nullptr;
+    others_.emplace_back(new_answer()).id = *id;
+    return &others_.back();
+  }
+
+  EventFacts facts_of(const FoundRow& row) const {
+    const auto now = std::chrono::floor<std::chrono::milliseconds>(activity_.now().wall);
+    const bool is_read = row.facts.topic < topics_.size() && kafka_error_.empty();
+    EventFacts facts =
+        verify::facts_of(row.facts, {.topic = is_read ? &topics_[row.facts.topic] : nullptr,
+                                     .progress = progress_,
+                                     .aside = row.answer.facts,
+                                     .now_ms = now.time_since_epoch().count()});
+    if (row.answer.facts.record == Lookup::found || (row.print && !is_read)) {
+      facts.record = row.answer.facts.record;
+    }
+    if (is_unread(row)) facts.progress = Progress::ahead;
+    return facts;
+  }
+
+  void explain(EventAnswer& answer) const {
+    answer.judge(config_);
+    const Fate fate = fate_of(answer.facts);
+    if (fate == Fate::backlog || fate == Fate::snapshot || fate == Fate::unconfirmed) {
+      answer.cause = relay_ != nullptr ? relay_->cause : "no active relay answered this command";
+      if (relay_ != nullptr && relay_->behind != answer.id && fate != Fate::unconfirmed) {
+        answer.behind = relay_->behind;
+      }
+    } else if (fate != Fate::dead_letter) {
+      answer.cause = kafka_error_;
+    }
   }
 
   const PipelineConfig& config_;
@@ -336,7 +366,7 @@ class StoredSearch {
   std::vector<FoundRow> rows_;
   std::vector<verify::TopicState> topics_;  ///< The scanned topics; empty unless Kafka was read.
   std::string kafka_error_;
-  std::vector<EventAnswer> answers_;
+  std::vector<EventAnswer> others_;  ///< Dead letters, discards and records that have no row.
 };
 
 }  // namespace

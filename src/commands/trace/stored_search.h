@@ -1,5 +1,5 @@
-// Looks for events in the outbox tables, the dead letters and Kafka, reusing the code of
-// `outrider verify`.
+// Looks for events in the outbox tables, the dead letters, the discards and Kafka, reusing the code
+// of `outrider verify`.
 //
 // No relay has to run. The stores are read in the order in which an event passes through them, so
 // an event that moves meanwhile is not missed. The call blocks, and fails if the tables cannot be

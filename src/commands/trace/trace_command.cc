@@ -24,6 +24,12 @@ using Answers = std::vector<EventAnswer>;
 
 bool is_unknown(const EventAnswer& answer) { return answer.state == event_state::kUnknown; }
 
+/// Whether the stores may know better than the relay: Kafka can show a later delivery.
+bool is_open(const EventAnswer& answer) {
+  return is_unknown(answer) || answer.state == event_state::kDiscarded ||
+         answer.reason == "receipt" || answer.reason == "republished";
+}
+
 class Trace {
  public:
   Trace(const LoadRequest& request, const CommandFlags& control, const TraceFlags& flags)
@@ -37,13 +43,13 @@ class Trace {
     if (!flags_.key.empty()) {
       OUTRIDER_TRY(search_pipelines());
       answers = events_of_key();
-    } else if (std::ranges::all_of(answers, is_unknown)) {
+    } else if (std::ranges::all_of(answers, is_open)) {
       OUTRIDER_TRY(answers, search_pipelines());
       // Ask the relay again. It may have read the event meanwhile, and the id found in the table
       // may be spelled differently from the one that the user typed.
       if (views_ && std::ranges::count(answers, "kafka", &EventAnswer::source) == 0) {
         Answers newer = ask_relay_about(answers.empty() ? flags_.id : answers.front().id);
-        if (!newer.empty()) answers = std::move(newer);
+        if (answers.empty() || !std::ranges::all_of(newer, is_open)) answers = std::move(newer);
       }
     }
     for (auto& [pipeline, filtered] : filtered_) {
@@ -130,23 +136,24 @@ class Trace {
                    activity.now().mono + std::chrono::seconds(flags_.timeout_seconds));
       while (!rows.step(activity.now())) OUTRIDER_TRY(activity.wait(rows.deadline()));
       found = std::move(rows.found());
+      for (EventAnswer& each : found.events) each.judge(config);
       found.add_gap("dead_letters", "failed", "the dead letters could not be read");
     }
     std::vector<std::string> ids;
     for (const EventAnswer& each : found.events) {
-      // Kafka knows more than a receipt: where the record is.
-      if (is_unknown(each) || each.reason == row_receipt::kSent) ids.push_back(each.id);
+      if (is_open(each)) ids.push_back(each.id);
     }
     const auto of_letters = [](const FoundEvents::Gap& gap) { return gap.source != "table"; };
     if (ids.empty() && std::ranges::none_of(found.gaps, of_letters)) return {};
     FoundEvents stored;
     OUTRIDER_TRY(stored.events,
                  search_stores(config, flags_, ids, active_view(config.name), activity));
-    // Another table may have one of these ids under another key.
     std::erase_if(stored.events, [&found](const EventAnswer& each) {
-      return each.source != "dead_letters" &&
-             std::ranges::none_of(found.events,
-                                  [&](const auto& ours) { return ours.is_same(each); });
+      const auto ours = std::ranges::find_if(
+          found.events, [&each](const EventAnswer& known) { return known.is_same(each); });
+      // Another table may have one of these ids under another key.
+      if (ours == found.events.end()) return !each.was_set_aside();
+      return ours->source == "relay" && !is_open(*ours) && !ours->was_set_aside();
     });
     std::erase_if(found.gaps, of_letters);
     stored.keep_newest();
@@ -199,7 +206,9 @@ class Trace {
     }
     EventAnswer answer;
     answer.id = flags_.id;
-    answer.set(event_state::kUnknown, failures_.empty() ? "not_found" : "search_failed", text);
+    answer.state = event_state::kUnknown;
+    answer.reason = failures_.empty() ? "not_found" : "search_failed";
+    answer.message = text;
     answer.cause = join(causes, "; ");
     return answer;
   }

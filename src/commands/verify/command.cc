@@ -54,7 +54,8 @@ Result<ExitCode> verify_receipts(const PipelineConfig& config, const Options& op
                 row.event_id,
                 quote_table_name(scanned.tables[row.facts.table].name),
                 is_mapped ? scanned.topics[row.facts.topic] : std::string_view(),
-                {}});
+                {},
+                verdict.reason == Reason::receipt_alone});
     return is_mapped ? resender.consider(row, verdict, may_compact) : Result<>();
   };
   OUTRIDER_TRY(check.finish(take));

@@ -152,8 +152,10 @@ Result<> Comparison::add_record(const KafkaRecord& record, RecordPlace place) {
   return events_.add(packer_.value(place.partition).value(place.offset).bytes());
 }
 
-Result<> Comparison::add_dead_letter(std::uint32_t table, std::string_view event_id) {
-  return given_.add(packer_.reset().ordered(table).text(event_id).value(Side::evidence).bytes());
+Result<> Comparison::add_set_aside(std::uint32_t table, std::string_view event_id,
+                                   const SetAside& entry) {
+  packer_.reset().ordered(table).text(event_id).value(Side::evidence);
+  return given_.add(packer_.value(entry).bytes());
 }
 
 std::string_view Comparison::packed(const Row& row, const Mismatch& mismatch) {
@@ -182,8 +184,7 @@ Result<> Comparison::join_records(const FoundVisitor& found) {
 Result<> Comparison::finish(const Visitor& visit, const FoundVisitor& found) {
   OUTRIDER_TRY(join_records(found));
   Row row;
-  // The number of dead letters for the current table and event id not yet matched to a row.
-  std::uint64_t letters = 0;
+  SetAsideTally aside;  // Of the current table and event id.
   return rest_->drain([&](std::string_view bytes) -> Result<> {
     OUTRIDER_TRY(progress_(0));
     Unpacker entry(bytes);
@@ -192,17 +193,17 @@ Result<> Comparison::finish(const Visitor& visit, const FoundVisitor& found) {
     if (table != row.facts.table || event_id != row.event_id) {
       row.facts.table = table;
       row.event_id = event_id;
-      letters = 0;
+      aside = {};
     }
     if (entry.value<Side>() == Side::evidence) {
-      ++letters;
+      aside.add(entry.value<SetAside>());
       return {};
     }
     unpack_row(entry, row);
     const auto mismatch = entry.value<Mismatch>();
-    const bool dead_lettered = letters > 0 && mismatch.kind != Mismatch::Kind::duplicate;
-    if (dead_lettered) --letters;
-    return visit(row, mismatch, dead_lettered);
+    const bool is_duplicate = mismatch.kind == Mismatch::Kind::duplicate;
+    return visit(row, mismatch,
+                 is_duplicate ? unlisted_ : aside.take(unlisted_, row.facts.time_ms));
   });
 }
 

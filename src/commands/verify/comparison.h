@@ -1,4 +1,5 @@
-// Comparison joins outbox rows with Kafka records, and then the unmatched rows with dead letters.
+// Comparison joins outbox rows with Kafka records, and then the unmatched rows with dead letters
+// and discards.
 //
 // Both are sort-merge joins in fixed memory. Each record and each dead letter accounts for one row
 // only, so rows that share an event id are counted properly. Records without a row are ignored:
@@ -15,12 +16,14 @@
 #include "commands/verify/external_sort.h"
 #include "commands/verify/fingerprint.h"
 #include "commands/verify/packing.h"
+#include "commands/verify/set_aside.h"
 
 namespace outrider::verify {
 
 class Comparison {
  public:
-  using Visitor = std::function<Result<>(const Row&, const Mismatch&, bool dead_lettered)>;
+  /// The facts are those of the dead letters and the discards.
+  using Visitor = std::function<Result<>(const Row&, const Mismatch&, const EventFacts&)>;
   using FoundVisitor = std::function<Result<>(const Row&)>;
   /// A progress callback that receives the number of rows and records compared since its last call,
   /// out of size(). An error aborts the comparison.
@@ -36,7 +39,9 @@ class Comparison {
   /// the row cannot be converted to a record. Add all rows before the first add_record().
   Result<> add_row(const Row& row, const KafkaRecord* expected);
   Result<> add_record(const KafkaRecord& record, RecordPlace place);
-  Result<> add_dead_letter(std::uint32_t table, std::string_view event_id);
+  Result<> add_set_aside(std::uint32_t table, std::string_view event_id, const SetAside& entry);
+  /// Sets the facts of a row that no such entry accounts for.
+  void set_unlisted(const EventFacts& facts) { unlisted_ = facts; }
 
   /// Calls `visit` for each row whose record is absent, different or duplicated, in order of table
   /// and event id. Before that it calls `found`, unless that is empty, for each row with a record.
@@ -63,6 +68,7 @@ class Comparison {
   const Progress progress_;
   Fingerprinter fingerprinter_;
   Packer packer_;
+  EventFacts unlisted_;
   ExternalSort events_;  ///< Outbox rows and Kafka records, sorted by their hashes.
   /// Dead letters and unmappable rows, sorted by table and event id.
   ExternalSort given_;

@@ -7,11 +7,10 @@
 #include <string>
 #include <vector>
 
+#include "service/admin/event_fate.h"
+
 namespace outrider::verify {
 
-/// Stands for a missing timestamp. It is less than any real time, so a row without a timestamp
-/// never counts as recent.
-inline constexpr std::int64_t kUnknownTime = std::numeric_limits<std::int64_t>::min();
 inline constexpr std::uint32_t kNoTopic = std::numeric_limits<std::uint32_t>::max();
 /// In polling mode, RowFacts::write_order is a flag instead of an xid: this value for a row that
 /// the relay has not processed yet, and 0 for a processed row.

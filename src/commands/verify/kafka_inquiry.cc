@@ -39,6 +39,10 @@ const char* undecided_clause(verify::Verdict verdict) {
       return "an open transaction hides the end of their topic";
     case Reason::unmappable:
       return "they cannot be routed with this configuration";
+    case Reason::perhaps_discarded:
+      return "events with their ids were discarded";
+    case Reason::not_in_topic:
+      return "they were acknowledged, but are not in their topic";
     case Reason::key:
     case Reason::value:
     case Reason::headers:
@@ -98,7 +102,8 @@ Result<KafkaInquiry::Answer> KafkaInquiry::ask() {
 Result<> KafkaInquiry::compare() {
   OUTRIDER_TRY(check_.gather());
   const auto other = [this](const verify::Row& row, verify::Verdict verdict,
-                            const verify::Mismatch&) { return take_other(row, verdict); };
+                            const verify::Mismatch&,
+                            const EventFacts&) { return take_other(row, verdict); };
   return check_.finish(other, std::bind_front(&KafkaInquiry::take_delivered, this));
 }
 
@@ -110,7 +115,9 @@ Result<> KafkaInquiry::take_delivered(const verify::Row& row) {
 Result<> KafkaInquiry::take_other(const verify::Row& row, verify::Verdict verdict) {
   using verify::Status;
   if (verdict.status == Status::duplicate) return {};  // It was found, too.
-  if (verdict.status == Status::dead_lettered) return take_delivered(row);
+  if (verdict.status == Status::dead_lettered || verdict.status == Status::discarded) {
+    return take_delivered(row);
+  }
   const verify::TopicState* const topic = check_.topic_of(row);
   const bool may_compact = topic != nullptr && topic->may_compact();
   answer_.meets_compaction |= may_compact;

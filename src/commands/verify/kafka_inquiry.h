@@ -24,7 +24,7 @@ class KafkaInquiry {
     bool sends_to_compacted = false;
   };
   struct Answer {
-    std::uint64_t delivered = 0;  ///< As a record or a dead letter.
+    std::uint64_t delivered = 0;  ///< As a record, a dead letter or a discard.
     std::uint64_t undecided = 0;
     std::uint64_t held_back = 0;    ///< Missing, but from a topic that may be compacted.
     bool meets_compaction = false;  ///< An undecided or held back row has such a topic.

@@ -148,7 +148,12 @@ Result<> ReceiptCheck::gather() {
     tables_[index].is_current = state.begun(name)->is_current;
     OUTRIDER_TRY(read_receipts(index, *receipts));
   }
-  return read_letters(relay);
+  const auto add_set_aside = [this](std::uint32_t table, std::string_view id, const SetAside& how) {
+    packer_.reset().ordered(table).text(id).value(Mark::set_aside);
+    return by_id_.add(packer_.value(how).bytes());
+  };
+  OUTRIDER_TRY(unlisted_, relay.read_set_aside(add_set_aside));
+  return {};
 }
 
 Result<> ReceiptCheck::add_row(const Row& row) {
@@ -200,19 +205,6 @@ WHERE {own} AND (r.second, r.written_at) = ({receipt}))",
   return {};
 }
 
-Result<> ReceiptCheck::read_letters(RelayState& relay) {
-  std::map<std::string, std::uint32_t> numbers;
-  for (std::uint32_t i = 0; i < scanned_.tables.size(); ++i) {
-    numbers.emplace(quote_table_name(scanned_.tables[i].name), i);
-  }
-  return relay.read_dead_letters([&](const Letter& letter) -> Result<> {
-    const auto table = numbers.find(letter.table);
-    if (table == numbers.end()) return {};
-    packer_.reset().ordered(table->second).text(letter.event_id);
-    return by_id_.add(packer_.value(Mark::letter).bytes());
-  });
-}
-
 Result<> ReceiptCheck::join_receipts() {
   std::pair<std::uint32_t, std::string> current;
   Mark best = Mark::none;
@@ -235,16 +227,12 @@ Result<> ReceiptCheck::join_receipts() {
   });
 }
 
-Verdict ReceiptCheck::verdict_of(const Row& row, Mark mark) const {
-  if (mark == Mark::accepted) return {Status::missing, Reason::accepted};
-  if (mark == Mark::earlier) return {Status::undecidable, Reason::before_receipts};
-  const Verdict by_slot = judge(row.facts, Mismatch::Kind::absent, {.progress = progress_});
-  if (by_slot.status == Status::not_yet_relayed) return by_slot;
-  if (progress_.state == RelayProgress::State::no_slot) {
-    return {Status::undecidable, Reason::no_slot};
-  }
-  if (!tables_[row.facts.table].is_current) return {Status::undecidable, Reason::stale_receipts};
-  return {Status::missing};
+EventFacts::Receipt ReceiptCheck::receipt_of(const Row& row, Mark mark) const {
+  using Receipt = EventFacts::Receipt;
+  if (mark == Mark::sent) return Receipt::settled;
+  if (mark == Mark::accepted) return Receipt::accepted;
+  if (mark == Mark::earlier) return Receipt::earlier;
+  return tables_[row.facts.table].is_current ? Receipt::none : Receipt::stale;
 }
 
 // The clean-up may have deleted a row and its receipt between the two reads.
@@ -275,7 +263,7 @@ Result<> ReceiptCheck::finish(const Visitor& visit) {
   activity_.begin("comparing", by_hash_.size());
   OUTRIDER_TRY(join_receipts());
   Row row;
-  std::uint64_t letters = 0;  // Those with the present id that no row has matched yet.
+  SetAsideTally aside;  // Of the present table and id.
   const auto take = [&](std::string_view bytes) -> Result<> {
     OUTRIDER_TRY(activity_.advance(0));
     Unpacker entry(bytes);
@@ -284,25 +272,24 @@ Result<> ReceiptCheck::finish(const Visitor& visit) {
     if (table != row.facts.table || suspects_.size() == kSuspectsAtOnce) {
       OUTRIDER_TRY(report_suspects(visit));
     }
-    if (table != row.facts.table || event_id != row.event_id) letters = 0;
+    if (table != row.facts.table || event_id != row.event_id) aside = {};
     row.facts.table = table;
     row.event_id = event_id;
     const auto mark = entry.value<Mark>();
-    if (mark == Mark::letter) {
-      ++letters;
+    if (mark == Mark::set_aside) {
+      aside.add(entry.value<SetAside>());
       return {};
     }
     row.facts = entry.value<RowFacts>();
     row.identity = entry.text();
-    if (letters > 0) {
-      --letters;
-      return visit(row, {Status::dead_lettered});
-    }
-    if (mark == Mark::sent) {
+    EventFacts facts = aside.take(unlisted_, row.facts.time_ms);
+    facts.progress = progress_fact(row.facts, progress_);
+    facts.receipt = receipt_of(row, mark);
+    if (is_delivered(fate_of(facts))) {
       ++delivered_;
       return {};
     }
-    const Verdict verdict = verdict_of(row, mark);
+    const Verdict verdict = verdict_of(facts, Mismatch::Kind::absent);
     if (verdict != Verdict{Status::missing}) return visit(row, verdict);
     suspects_.push_back(row);
     return {};

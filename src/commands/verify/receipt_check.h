@@ -31,7 +31,7 @@ class ReceiptCheck {
 
   ReceiptCheck(const PipelineConfig& config, const Options& options, Activity& activity);
 
-  /// Reads the rows, the slot, the receipts and the dead letters. Fails if there are no receipts.
+  /// Reads the rows, the slot, the receipts and what was set aside. Fails without receipts.
   Result<> gather();
   /// Visits each row that is not known to be delivered.
   Result<> finish(const Visitor& visit);
@@ -41,7 +41,7 @@ class ReceiptCheck {
 
  private:
   /// In the order of precedence, and of sorting: evidence comes before its row.
-  enum class Mark : std::uint8_t { letter, sent, accepted, earlier, none };
+  enum class Mark : std::uint8_t { set_aside, sent, accepted, earlier, none };
 
   struct Table {
     Second oldest = kEndOfTime;  ///< Of the rows that were read.
@@ -53,9 +53,8 @@ class ReceiptCheck {
   Result<> add_row(const Row& row);
   Result<> add_hashes(std::uint32_t table, Mark mark, std::string_view hashes);
   Result<> read_receipts(std::uint32_t index, const TableReceipts& receipts);
-  Result<> read_letters(RelayState& relay);
   Result<> join_receipts();
-  Verdict verdict_of(const Row& row, Mark mark) const;
+  EventFacts::Receipt receipt_of(const Row& row, Mark mark) const;
   Result<> report_suspects(const Visitor& visit);
 
   const PipelineConfig& config_;
@@ -64,10 +63,11 @@ class ReceiptCheck {
   Database database_;
   ScannedTables scanned_;
   RelayProgress progress_;
+  EventFacts unlisted_;  ///< Of a row that is neither a dead letter nor discarded.
   std::vector<Table> tables_;
   Packer packer_;
   ExternalSort by_hash_;       ///< Rows and receipts.
-  ExternalSort by_id_;         ///< Rows and dead letters.
+  ExternalSort by_id_;         ///< Rows, dead letters and discards.
   std::vector<Row> suspects_;  ///< Of one table. They are missing if they still exist.
   std::uint64_t rows_ = 0;
   std::uint64_t delivered_ = 0;

@@ -7,6 +7,8 @@
 #include <utility>
 
 #include "base/text.h"
+#include "postgres/client/sql_text.h"
+
 namespace outrider::verify {
 namespace {
 
@@ -20,10 +22,9 @@ ReceiptLookup::ReceiptLookup(const PipelineConfig& config, const TopicCheck& che
       database_(activity, config.source, config.source.dsn, "source.dsn"),
       visit_(std::move(visit)) {}
 
-Result<> ReceiptLookup::add(const Row& row, Verdict verdict, const Mismatch& mismatch) {
-  const bool is_marked = check_.progress().state == RelayProgress::State::polling &&
-                         row.facts.write_order != kUnprocessed;
-  waiting_.push_back({row, verdict, mismatch, is_marked});
+Result<> ReceiptLookup::add(const Row& row, Verdict verdict, const Mismatch& mismatch,
+                            const EventFacts& facts) {
+  waiting_.push_back({row, verdict, mismatch, facts});
   return waiting_.size() < kLookUpsAtOnce ? Result<>() : flush();
 }
 
@@ -35,7 +36,10 @@ Result<> ReceiptLookup::flush() {
     if (receipts) OUTRIDER_TRY(look_up(*receipts, rows));
   }
   for (const Waiting& each : std::exchange(waiting_, {})) {
-    OUTRIDER_TRY(visit_(each.row, each.verdict, each.mismatch, each.is_published));
+    const bool is_published = each.facts.receipt == EventFacts::Receipt::settled ||
+                              each.facts.progress == EventFacts::Progress::marked ||
+                              is_delivered(fate_of(each.facts));
+    OUTRIDER_TRY(visit_(each.row, each.verdict, each.mismatch, is_published));
   }
   return {};
 }
@@ -48,7 +52,9 @@ Result<> ReceiptLookup::look_up(const TableReceipts& receipts, const std::vector
     hashes.insert(each->row.facts.receipt_hash);
   }
   const auto digits = [](std::int64_t number) { return std::to_string(number); };
-  const std::string in_seconds = "r.second = ANY ('{" + join(seconds, ",", digits) + "}')";
+  const std::string in_seconds =
+      fmt::format("r.second = ANY ('{{{}}}') AND r.written_at <= {}", join(seconds, ",", digits),
+                  quote_literal(check_.receipts_until()));
   OUTRIDER_TRY(const QueryResult found,
                database_.query(fmt::format(
                    "SELECT DISTINCT hash FROM ({}) h WHERE hash = ANY ('{{{}}}')",
@@ -56,7 +62,11 @@ Result<> ReceiptLookup::look_up(const TableReceipts& receipts, const std::vector
   for (std::size_t row = 0; row < found.rows.size(); ++row) {
     hashes.erase(found.number(row, "hash").value_or(0));
   }
-  for (Waiting* each : rows) each->is_published = !hashes.contains(each->row.facts.receipt_hash);
+  for (Waiting* each : rows) {
+    if (hashes.contains(each->row.facts.receipt_hash)) continue;
+    each->facts.receipt = EventFacts::Receipt::settled;
+    each->verdict = verdict_of(each->facts, each->mismatch.kind);
+  }
   return {};
 }
 

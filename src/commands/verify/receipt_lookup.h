@@ -1,7 +1,7 @@
 // ReceiptLookup tells which of the rows that Kafka lacks have a receipt or polling's mark.
 //
-// After retention or compaction, this separates records that Kafka has dropped from events that may
-// never have been sent. Rows are looked up in batches, so a check without findings asks nothing.
+// This separates records that Kafka has dropped, or has in the topic of a former route, from events
+// that were never sent. Rows are looked up in batches, so a check without findings asks nothing.
 // Calls block, and return the errors of the database and of the visitor. The constructor's
 // arguments must outlive the object.
 #pragma once
@@ -20,7 +20,7 @@ class ReceiptLookup {
   ReceiptLookup(const PipelineConfig& config, const TopicCheck& check, Activity& activity,
                 Visitor visit);
 
-  Result<> add(const Row& row, Verdict verdict, const Mismatch& mismatch);
+  Result<> add(const Row& row, Verdict verdict, const Mismatch& mismatch, const EventFacts& facts);
   /// Visits the rows that still wait, in the order of add().
   Result<> flush();
 
@@ -29,7 +29,7 @@ class ReceiptLookup {
     Row row;
     Verdict verdict;
     Mismatch mismatch;
-    bool is_published = false;
+    EventFacts facts;
   };
 
   Result<> look_up(const TableReceipts& receipts, const std::vector<Waiting*>& rows);

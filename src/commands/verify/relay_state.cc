@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <map>
 
 #include "base/hex.h"
 #include "core/route/outbox_layout.h"
@@ -11,6 +12,7 @@
 #include "postgres/checkpoints/checkpoint_contents.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/polling/polling_sql.h"
+#include "service/admin/event_answer.h"
 #include "service/pipeline/pipeline.h"
 #include "sinks/kafka/checkpoints/position_search.h"
 
@@ -151,15 +153,18 @@ Result<> RelayState::read_letter_table(Database& database, const LetterVisitor& 
   }
   std::string of_id;
   if (const std::string& key = options_.event_key; options_.event_ids) {
-    of_id = std::string(key.empty() ? " AND event_id" : " AND aggregate_id") + " = decode('" +
-            to_hex(key.empty() ? options_.event_ids->front() : key) + "', 'hex')";
+    const auto bytes = [](const std::string& text) {
+      return "decode('" + to_hex(text) + "', 'hex')";
+    };
+    of_id = key.empty() ? " AND " + has_event_id_sql(*options_.event_ids)
+                        : " AND aggregate_id IN (" + join(spellings_of(key), ", ", bytes) + ")";
   }
   for (std::string after = "0";;) {
     const std::string sql = fmt::format(
         R"(SELECT number,
   encode(table_name, 'hex') AS name,
   encode(event_id, 'hex') AS id,
-  reason,
+  reason, attempts,
   encode(message, 'hex') AS error
 FROM outrider.dead_letters
 WHERE slot = {slot}{of_id} AND number > {after}
@@ -169,9 +174,13 @@ LIMIT {limit})",
         fmt::arg("after", quote_literal(after)), fmt::arg("limit", kLettersPerPage));
     OUTRIDER_TRY(const QueryResult page, database.query(sql));
     for (std::size_t i = 0; i < page.rows.size(); ++i) {
-      const Letter letter{from_hex(page.text(i, "name")),  from_hex(page.text(i, "id")),
-                          page.number(i, "number"),        page.text(i, "reason"),
-                          from_hex(page.text(i, "error")), options_.event_key};
+      const Letter letter{from_hex(page.text(i, "name")),
+                          from_hex(page.text(i, "id")),
+                          page.number(i, "number"),
+                          page.text(i, "reason"),
+                          from_hex(page.text(i, "error")),
+                          options_.event_key,
+                          page.number(i, "attempts").value_or(0)};
       OUTRIDER_TRY(visit(letter));
       after = page.text(i, "number");
     }
@@ -191,6 +200,58 @@ Result<> RelayState::read_letter_topic(const LetterVisitor& visit) {
                   header("reason"),
                   header("message"),
                   header("aggregate_id")});
+  });
+}
+
+Result<EventFacts> RelayState::read_discards(const DiscardVisitor& visit) {
+  EventFacts unlisted;
+  // The retention of a dead-letter topic may have removed a letter.
+  if (config_.dead_letters.topic.empty()) unlisted.letter = EventFacts::Letter::none;
+  const SecretText& dsn = discards_dsn(config_);
+  Database separate(activity_, config_.source, dsn, "dead_letters.dsn");
+  Database& database = &dsn == &config_.source.dsn ? database_ : separate;
+  OUTRIDER_TRY(const QueryResult found, database.query(DiscardAccess::sql()));
+  const DiscardAccess access = DiscardAccess::of(found);
+  if (access.is_readable || !(polls(config_) || needs_dead_letter_table(config_))) {
+    unlisted.discarded = EventFacts::Discarded::no;
+  } else if (access.exists && options_.republish_missing && options_.scope.empty()) {
+    return fail(ErrorKind::configuration,
+                "this role may not read outrider.discards, so a discarded event could be sent",
+                "grant it USAGE on schema outrider and SELECT on that table");
+  }
+  if (!access.is_readable) return unlisted;
+  OUTRIDER_TRY(const TableRule tables, TableRule::create(config_.outbox));
+  const std::string wanted = options_.event_ids ? has_event_id_sql(*options_.event_ids) : "true";
+  for (std::string rest = "true";;) {
+    OUTRIDER_TRY(const QueryResult page,
+                 database.query(discards_page_sql(config_.source.slot, wanted + " AND " + rest)));
+    for (const Discard& discard : take_discards(page, tables)) OUTRIDER_TRY(visit(discard));
+    if (page.rows.size() < kDiscardsPerPage) return unlisted;
+    rest = page.text(page.rows.size() - 1, "rest");
+  }
+}
+
+Result<EventFacts> RelayState::read_set_aside(const SetAsideVisitor& visit) {
+  using Kind = SetAside::Kind;
+  std::map<std::string, std::uint32_t> numbers;
+  for (std::uint32_t i = 0; i < scanned_.tables.size(); ++i) {
+    numbers.emplace(quote_table_name(scanned_.tables[i].name), i);
+  }
+  const auto take_letter = [&](const Letter& letter) {
+    const auto table = numbers.find(letter.table);
+    return table == numbers.end() ? Result<>() : visit(table->second, letter.event_id, {});
+  };
+  OUTRIDER_TRY(read_dead_letters(take_letter));
+  return read_discards([&](const Discard& discard) -> Result<> {
+    if (const auto table = numbers.find(discard.table); table != numbers.end()) {
+      return visit(table->second, discard.event_id,
+                   {discard.is_resent ? Kind::resend : Kind::discard, discard.time_ms});
+    }
+    if (discard.is_placed || discard.is_resent) return {};
+    for (const auto& [name, table] : numbers) {
+      OUTRIDER_TRY(visit(table, discard.event_id, {Kind::unplaced_discard}));
+    }
+    return {};
   });
 }
 

@@ -1,4 +1,4 @@
-// RelayState reads the relay's progress and the rows that it has dead-lettered.
+// RelayState reads the relay's progress and the events that it has set aside.
 //
 // It reads the slot, the checkpoint topic and the dead-letter queue, so it needs no running relay
 // and disturbs none. Calls block, and return database and Kafka errors. The constructor's arguments
@@ -9,9 +9,11 @@
 #include <optional>
 #include <string>
 
+#include "commands/verify/set_aside.h"
 #include "commands/verify/table_scan.h"
 #include "commands/verify/topic_scan.h"
 #include "core/ports/position.h"
+#include "postgres/dead_letters/discards.h"
 
 namespace outrider::verify {
 
@@ -23,8 +25,12 @@ struct Letter {
   std::string reason;
   std::string error;
   std::string key;
+  std::int64_t attempts = 0;
 };
 using LetterVisitor = std::function<Result<>(const Letter&)>;
+using DiscardVisitor = std::function<Result<>(const Discard&)>;
+/// Receives the index of a scanned table, and an event id.
+using SetAsideVisitor = std::function<Result<>(std::uint32_t, std::string_view, const SetAside&)>;
 
 class RelayState {
  public:
@@ -44,6 +50,10 @@ class RelayState {
   Result<> read_dead_letters(const LetterVisitor& visit);
   /// Visits the dead letters in the Kafka dead-letter topic. read_dead_letters() calls this too.
   Result<> read_letter_topic(const LetterVisitor& visit);
+  /// Call it after read_dead_letters(). Returns the facts of an event that neither has visited.
+  Result<EventFacts> read_discards(const DiscardVisitor& visit);
+  /// Calls both, for the scanned tables.
+  Result<EventFacts> read_set_aside(const SetAsideVisitor& visit);
 
  private:
   Result<RelayProgress> await_slot();

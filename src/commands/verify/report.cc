@@ -8,13 +8,15 @@
 
 #include "base/json.h"
 #include "commands/shared/terminal/report_error.h"
+#include "postgres/receipts/receipt_registry.h"
 
 namespace outrider::verify {
 namespace {
 
 /// The printed name of each Status, in enumerator order.
-constexpr std::array<const char*, 6> kStatusNames = {
-    "missing", "differing", "duplicate", "not_yet_relayed", "dead_lettered", "undecidable"};
+constexpr std::array<const char*, 7> kStatusNames = {
+    "missing",       "differing", "duplicate",  "not_yet_relayed",
+    "dead_lettered", "discarded", "undecidable"};
 
 struct ReasonText {
   const char* name;
@@ -22,7 +24,7 @@ struct ReasonText {
 };
 
 /// In enumerator order.
-constexpr std::array<ReasonText, 17> kReasonTexts = {{
+constexpr std::array<ReasonText, 20> kReasonTexts = {{
     {"", ""},
     {"no_topic", "the topic does not exist; check that the relay uses the same route settings"},
     {"before_first_event",
@@ -44,6 +46,14 @@ constexpr std::array<ReasonText, 17> kReasonTexts = {{
     {"stale_receipts",
      "the slot is beyond the receipts: it was moved, or read by a relay that writes none"},
     {"accepted", "never sent, and an operator has accepted that"},
+    {"not_in_topic",
+     "they have a receipt, but are not in the topic that the present route gives. If the route has "
+     "changed, they are in its former topic: leave them out with --since. Otherwise Kafka has lost "
+     "them, and --republish-missing --include-undecidable sends them"},
+    {"receipt_alone",
+     "delivered or set aside: a receipt does not say which, and the dead letters are in a topic, "
+     "or outrider.discards cannot be read"},
+    {"perhaps_discarded", "an event with this id was discarded, perhaps one of another table"},
 }};
 
 ReasonText text_of(Reason reason) { return kReasonTexts.at(static_cast<std::size_t>(reason)); }
@@ -230,14 +240,16 @@ std::string Report::text_summary(const Totals& totals) const {
   const char* broker = words_of(config_.sink()).name;
   text += reads_receipts(config_, options_)
               ? fmt::format(
-                    "\nCompared with the receipts; {} was not read. A receipt means that "
-                    "the event was acknowledged or became a dead letter. Receipts cannot "
+                    "\nCompared with the receipts; {} was not read. Receipts cannot "
                     "show whether an event arrived twice or with other contents.",
                     broker)
               : fmt::format("\nCompared with the records in {}.", broker);
   text += "\nRows that were deleted from the outbox cannot be checked.";
   if (!options_.republish_missing && count(Status::missing) > 0) {
     text += "\n--republish-missing sends the missing events again, which breaks key order.";
+    if (!wants_receipts(config_)) {
+      text += "\nDo not use it if the route has changed since: they may be in its former topic.";
+    }
   }
   return text;
 }

@@ -23,10 +23,11 @@ Resender::Resender(const PipelineConfig& config, const Options& options, Activit
 
 Result<> Resender::consider(const Row& row, Verdict verdict, bool may_compact) {
   const bool missing = verdict.status == Status::missing;
-  // Never resend a row whose record may lie behind an open Kafka transaction. A later run of verify
-  // can tell whether the record is really missing.
+  // Never resend a row whose record may lie behind an open Kafka transaction, since a later run can
+  // tell. Nor one that was either delivered or given up.
   const bool may_be_missing =
-      verdict.status == Status::undecidable && verdict.reason != Reason::open_transaction;
+      verdict.status == Status::undecidable && verdict.reason != Reason::open_transaction &&
+      verdict.reason != Reason::perhaps_discarded && verdict.reason != Reason::receipt_alone;
   if (!options_.republish_missing ||
       !(missing || (may_be_missing && options_.include_undecidable))) {
     return {};

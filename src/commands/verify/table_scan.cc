@@ -261,12 +261,10 @@ WHERE s.plugin = 'pgoutput'
       registry_->drive(activity_.now().mono);
       outcome = mapper_->map(insert, RowContext{}, mapped_);
     }
-    if (outcome && *outcome != MapOutcome::event) {
+    const bool is_skipped = outcome && *outcome != MapOutcome::event;
+    if (is_skipped) {
       ++result_.skipped;
-      if (*outcome == MapOutcome::filtered && options_.event_ids) {
-        result_.filtered_in.push_back(plan.table);
-      }
-      return {};
+      if (*outcome != MapOutcome::filtered || !options_.event_ids) return {};
     }
     row_.event_id = mapped_.event.event_id;
     row_.identity = join(identity_of(plan.selected, page, index), ",", quote_literal);
@@ -279,6 +277,10 @@ WHERE s.plugin = 'pgoutput'
     }
     if (const std::optional<std::size_t> at = plan.time_column) {
       row_.facts.time_ms = earliest_time_ms(plan.relation.columns[*at], values_[*at].text);
+    }
+    if (is_skipped) {
+      result_.filtered.push_back(row_);
+      return {};
     }
     if (outcome) note_destination(mapped_.record, row_.facts);
     return visit_(row_, outcome ? &mapped_.record : nullptr);

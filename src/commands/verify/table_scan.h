@@ -40,8 +40,7 @@ struct ScannedTables {
   std::uint32_t xid_base = 0;
   std::uint64_t rows = 0;
   std::uint64_t skipped = 0;  ///< How many scanned rows produce no event.
-  /// The tables in which the filter leaves out a row of Options::event_ids.
-  std::vector<std::uint32_t> filtered_in;
+  std::vector<Row> filtered;  ///< The rows of Options::event_ids that the filter leaves out.
 };
 
 /// Receives each row and its expected Kafka record, which is null if the row cannot be mapped. Both

@@ -1,7 +1,6 @@
 #include "commands/verify/topic_check.h"
 
 #include <chrono>
-#include <map>
 #include <optional>
 #include <utility>
 
@@ -56,7 +55,11 @@ Result<> TopicCheck::gather() {
   if (!options_.ignores_slot) {
     OUTRIDER_TRY(progress_, relay.await_progress());
   }
-  OUTRIDER_TRY(add_dead_letters(relay));
+  OUTRIDER_TRY(const QueryResult clock, database->query("SELECT clock_timestamp() AS now"));
+  receipts_until_ = clock.text(0, "now");
+  OUTRIDER_TRY(const EventFacts unlisted,
+               relay.read_set_aside(std::bind_front(&Comparison::add_set_aside, &comparison_)));
+  comparison_.set_unlisted(unlisted);
   database.reset();
   const RecordVisitor add = std::bind_front(&Comparison::add_record, &comparison_);
   const Shortcut shortcut{scanned_.topics_since_ms, [this] { return lacking_topics(); }};
@@ -67,10 +70,9 @@ Result<> TopicCheck::gather() {
 Result<std::set<std::uint32_t>> TopicCheck::lacking_topics() {
   activity_.begin("comparing", comparison_.size());
   std::set<std::uint32_t> topics;
-  const auto take = [&](const Row& row, const Mismatch& mismatch, bool dead_lettered) {
+  const auto take = [&](const Row& row, const Mismatch& mismatch, const EventFacts& aside) {
     const Status status =
-        judge(row.facts, mismatch.kind, {.progress = progress_, .dead_lettered = dead_lettered})
-            .status;
+        judge(row.facts, mismatch.kind, {.progress = progress_, .aside = aside}).status;
     if (row.facts.topic != kNoTopic &&
         (status == Status::undecidable || status == Status::differing)) {
       topics.insert(row.facts.topic);
@@ -81,43 +83,30 @@ Result<std::set<std::uint32_t>> TopicCheck::lacking_topics() {
   return topics;
 }
 
-Result<> TopicCheck::add_dead_letters(RelayState& relay) {
-  std::map<std::string, std::uint32_t> numbers;
-  for (std::uint32_t i = 0; i < scanned_.tables.size(); ++i) {
-    numbers.emplace(quote_table_name(scanned_.tables[i].name), i);
-  }
-  return relay.read_dead_letters([&](const Letter& letter) {
-    const auto table = numbers.find(letter.table);
-    return table == numbers.end() ? Result<>()
-                                  : comparison_.add_dead_letter(table->second, letter.event_id);
-  });
-}
-
 Result<> TopicCheck::finish(const Visitor& visit, const Comparison::FoundVisitor& found) {
   activity_.begin("comparing", comparison_.size());
-  const auto take = [&](const Row& row, const Mismatch& mismatch, bool dead_lettered) -> Result<> {
-    OUTRIDER_TRY(const Verdict verdict, verdict_of(row, mismatch, dead_lettered));
-    return visit(row, verdict, mismatch);
+  const auto take = [&](const Row& row, const Mismatch& mismatch, const EventFacts& aside) {
+    return judge_row(row, mismatch, aside, visit);
   };
   return comparison_.finish(take, found);
 }
 
-Result<Verdict> TopicCheck::verdict_of(const Row& row, const Mismatch& mismatch,
-                                       bool dead_lettered) {
+Result<> TopicCheck::judge_row(const Row& row, const Mismatch& mismatch, const EventFacts& aside,
+                               const Visitor& visit) {
   const auto now = std::chrono::floor<std::chrono::milliseconds>(activity_.now().wall);
-  const Circumstances known{topic_of(row), progress_, dead_lettered, comparison_.first_delivered(),
+  const Circumstances known{topic_of(row), progress_, aside, comparison_.first_delivered(),
                             now.time_since_epoch().count()};
-  const Verdict verdict = judge(row.facts, mismatch.kind, known);
+  Verdict verdict = judge(row.facts, mismatch.kind, known);
   // Both compaction and transactions leave offset gaps. Telling them apart takes a second read of
   // the topics, so do that only once, and only if a row's result depends on it.
-  if ((verdict.reason != Reason::compaction && verdict.reason != Reason::unknown_policy) ||
-      std::exchange(are_transactions_ruled_out_, true)) {
-    return verdict;
+  if ((verdict.reason == Reason::compaction || verdict.reason == Reason::unknown_policy) &&
+      !std::exchange(are_transactions_ruled_out_, true)) {
+    OUTRIDER_TRY(const ProducerSettings settings, producer_settings(config_));
+    OUTRIDER_TRY(rule_out_transactions(topics_, settings, options_, activity_));
+    activity_.begin("comparing");
+    verdict = judge(row.facts, mismatch.kind, known);
   }
-  OUTRIDER_TRY(const ProducerSettings settings, producer_settings(config_));
-  OUTRIDER_TRY(rule_out_transactions(topics_, settings, options_, activity_));
-  activity_.begin("comparing");
-  return judge(row.facts, mismatch.kind, known);
+  return visit(row, verdict, mismatch, facts_of(row.facts, known));
 }
 
 const TopicState* TopicCheck::topic_of(const Row& row) const {

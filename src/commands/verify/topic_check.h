@@ -18,7 +18,7 @@ namespace outrider::verify {
 
 class TopicCheck {
  public:
-  using Visitor = std::function<Result<>(const Row&, Verdict, const Mismatch&)>;
+  using Visitor = std::function<Result<>(const Row&, Verdict, const Mismatch&, const EventFacts&)>;
 
   TopicCheck(const PipelineConfig& config, const Options& options, Activity& activity);
 
@@ -31,6 +31,9 @@ class TopicCheck {
   const ScannedTables& scanned() const { return scanned_; }
   const RelayProgress& progress() const { return progress_; }
   const ReceiptState& receipts() const { return receipts_; }
+  /// The server's time before the dead letters and the topics were read. They say nothing about a
+  /// row whose receipt is newer.
+  const std::string& receipts_until() const { return receipts_until_; }
   /// Null if the row cannot be mapped to a record.
   const TopicState* topic_of(const Row& row) const;
   /// Whether the row was written before all rows that Kafka has. Valid in finish()'s `visit`.
@@ -38,16 +41,17 @@ class TopicCheck {
   Totals totals() const;
 
  private:
-  Result<> add_dead_letters(RelayState& relay);
   /// The topics of the rows that nothing accounts for so far.
   Result<std::set<std::uint32_t>> lacking_topics();
-  Result<Verdict> verdict_of(const Row& row, const Mismatch& mismatch, bool dead_lettered);
+  Result<> judge_row(const Row& row, const Mismatch& mismatch, const EventFacts& aside,
+                     const Visitor& visit);
 
   const PipelineConfig& config_;
   const Options& options_;
   Activity& activity_;
   Comparison comparison_;
   ReceiptState receipts_;
+  std::string receipts_until_;
   ScannedTables scanned_;
   RelayProgress progress_;
   std::vector<TopicState> topics_;

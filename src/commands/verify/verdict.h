@@ -1,7 +1,8 @@
-// Classifies an outbox row whose Kafka record is absent, different or duplicated.
+// Turns what is known of an outbox row into the facts for fate_of(), and its fate into a verdict.
 //
-// A row is missing only when every other explanation is ruled out. The code does no I/O. The rules
-// are described for operators in docs/guides/verifying.md.
+// A verdict differs from a fate in that it is about the record: an event that was delivered, but
+// which Kafka does not show, is reported too. The code does no I/O. The rules are described for
+// operators in docs/guides/verifying.md.
 #pragma once
 
 #include <compare>
@@ -13,15 +14,13 @@
 
 namespace outrider::verify {
 
-/// The clock skew that is tolerated between the timestamps of rows and of Kafka records.
-inline constexpr std::int64_t kClockSkewMs = 5'000;
-
 enum class Status : std::uint8_t {
   missing,
   differing,
   duplicate,
   not_yet_relayed,
   dead_lettered,
+  discarded,
   undecidable,
 };
 
@@ -43,6 +42,9 @@ enum class Reason : std::uint8_t {
   before_receipts,
   stale_receipts,
   accepted,
+  not_in_topic,
+  receipt_alone,
+  perhaps_discarded,
 };
 
 struct Verdict {
@@ -56,12 +58,19 @@ struct Circumstances {
   /// The row's topic; null if the row cannot be mapped to a record.
   const TopicState* topic = nullptr;
   RelayProgress progress = {};
-  bool dead_lettered = false;
+  EventFacts aside = {};  ///< What the dead letters and the discards say.
   /// The lowest wraparound-adjusted xid among the rows whose records were found in Kafka.
   std::optional<std::uint32_t> first_delivered = {};
   std::int64_t now_ms = std::numeric_limits<std::int64_t>::max() - kClockSkewMs;
 };
 
+EventFacts::Progress progress_fact(const RowFacts& row, const RelayProgress& progress);
+/// For a row whose record was not found.
+EventFacts facts_of(const RowFacts& row, const Circumstances& known);
+
+/// For a row whose record was not found, or without Kafka for one that is not delivered.
+Verdict verdict_of(const EventFacts& facts, Mismatch::Kind mismatch);
+/// Calls both, and adds what may explain a missing record.
 Verdict judge(const RowFacts& row, Mismatch::Kind mismatch, const Circumstances& known);
 
 }  // namespace outrider::verify

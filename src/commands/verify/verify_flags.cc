@@ -37,9 +37,9 @@ void add_verify(CLI::App& app, CommandLine& line) {
   line.add_example(*check, "Check that every row of the last hour was delivered.",
                    "verify -c outrider.yaml --since 1h");
   check->footer(
-      "Runs beside a live relay or without one. Exit code 0: every row is delivered. 1: some are\n"
-      "missing, differ, or are duplicates under exactly once. 2: none of that, but some are not\n"
-      "yet relayed, dead-lettered or undecidable. See docs/guides/verifying.md.\n");
+      "Runs beside a live relay or without one. Exit code 0: every row is delivered or discarded.\n"
+      "1: some are missing, differ, or are duplicates under exactly once. 2: none of that, but\n"
+      "some are not yet relayed, dead-lettered or undecidable. See docs/guides/verifying.md.\n");
   check->callback(
       [&line, &flags] { line.code = verify::run_verify(request_of(line.flags), flags); });
 }

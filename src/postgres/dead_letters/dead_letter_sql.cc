@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "core/model/change.h"
 #include "postgres/client/binary_values.h"
+#include "postgres/dead_letters/discards.h"
 
 namespace outrider {
 namespace {
@@ -388,23 +389,14 @@ Statement delivered_statement(const SlotIdentity& identity, const RetryOutcome& 
   return statement;
 }
 
-// A failover can take the slot back behind its restart position, so a discard stays for a week.
 Statement discard_statement(const SlotIdentity& identity, const std::vector<std::int64_t>& numbers,
                             bool remembers, HolderFence fence) {
   const std::string row =
-      "system_id, slot, commit_lsn, index_in_transaction, commit_time, event_id";
+      "system_id, slot, commit_lsn, index_in_transaction, commit_time, event_id, table_name";
   Statement statement = delete_statement(identity, numbers);
   statement.sql = with_fence(statement, identity, fence) + "gone AS (" + statement.sql +
                   " AND NOT (TABLE fence) RETURNING " + row + ")";
-  if (remembers) {
-    statement.sql += ", kept AS (INSERT INTO outrider.discards (" + row +
-                     ") TABLE gone ON CONFLICT DO NOTHING), expired AS (DELETE FROM "
-                     "outrider.discards d WHERE " +
-                     own_letters(statement, identity) +
-                     " AND discarded_at < pg_catalog.now() - interval '7 days' AND NOT EXISTS "
-                     "(SELECT FROM pg_catalog.pg_replication_slots s WHERE s.slot_name = d.slot "
-                     "AND s.restart_lsn <= d.commit_lsn))";
-  }
+  if (remembers) statement.sql += ", kept AS (" + keep_discards_sql("TABLE gone") + ")";
   statement.sql += " TABLE fence";
   return statement;
 }

@@ -101,8 +101,7 @@ Result<std::vector<StoredLetter>> read_letters(const QueryResult& rows);
 Statement settled_rows_statement(const SlotIdentity& identity, const LetterFetch& fetch);
 std::vector<StoredLetter> read_settled_rows(const QueryResult& rows);
 
-/// Deletes letters. With `remembers` their rows go into the table of discards, and those leave it
-/// that no replay can reach any more.
+/// Deletes letters. With `remembers` their rows go into the table of discards.
 Statement discard_statement(const SlotIdentity& identity, const std::vector<std::int64_t>& numbers,
                             bool remembers, HolderFence fence);
 

@@ -34,7 +34,9 @@ std::string writes_relay_table_sql(std::string_view role) {
 
 std::string relay_tables_installed_sql() {
   return all_relay_tables_sql({"pauses", "discards", "active_relays", "requests", "owners"},
-                              "true");
+                              "c.relname <> 'discards' OR EXISTS (SELECT FROM "
+                              "pg_catalog.pg_attribute WHERE attrelid = c.oid "
+                              "AND attname = 'sent_at')");
 }
 
 std::string relay_tables_usable_sql(std::string_view role) {

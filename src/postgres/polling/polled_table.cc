@@ -354,7 +354,7 @@ FROM (SELECT c.oid, pg_catalog.pg_backend_pid() AS pid, pg_catalog.pg_is_in_reco
     AND pg_catalog.has_table_privilege(r.oid, 'INSERT')
     AND pg_catalog.has_table_privilege(r.oid, 'UPDATE')
     AND pg_catalog.has_table_privilege(r.oid, 'DELETE')) AS may_note, {owners} AS keeps_owners,
-  EXISTS ({emit_deletes}) AS emit_deletes,
+  {discards} AS keeps_discards, EXISTS ({emit_deletes}) AS emit_deletes,
   EXISTS ({messages}) AS has_emit_message, pg_catalog.getdatabaseencoding() AS encoding,
   pg_catalog.concat_ws(' ', pg_catalog.date_part('epoch', pg_catalog.pg_postmaster_start_time()),
     pg_catalog.current_database()) AS database
@@ -372,7 +372,7 @@ FROM (SELECT c.oid, pg_catalog.pg_backend_pid() AS pid, pg_catalog.pg_is_in_reco
                                : "pg_catalog.has_table_privilege(c.oid, 'DELETE')"),
       fmt::arg("index", polling_index_present_sql(table, PollingIndex::pending)),
       fmt::arg("refused", polling_index_present_sql(table, PollingIndex::refused)),
-      fmt::arg("owners", owners_kept_sql(source)),
+      fmt::arg("owners", owners_kept_sql(source)), fmt::arg("discards", relay_tables_usable_sql()),
       fmt::arg("emit_deletes", emit_deletes_from_sql(table.table.name)),
       fmt::arg("due", has_due), fmt::arg("messages", message_functions_present_sql()),
       fmt::arg("tree", table_tree_sql("f.oid")));
@@ -391,6 +391,7 @@ PollingFacts take_polling_facts(const QueryResult& rows) {
   facts.hides_rows = rows.text(0, "hides_rows") == "t";
   facts.may_note = rows.text(0, "may_note") == "t";
   facts.keeps_owners = rows.is_true(0, "keeps_owners");
+  facts.keeps_discards = rows.is_true(0, "keeps_discards");
   facts.has_emit_message = rows.text(0, "has_emit_message") == "t";
   facts.emit_deletes = rows.is_true(0, "emit_deletes");
   facts.is_utf8 = rows.text(0, "encoding") == "UTF8";

@@ -92,6 +92,7 @@ struct PollingFacts {
   bool hides_rows = false;   ///< Row security, from this role.
   bool may_note = false;     ///< outrider.polling_refusals is there, and may be used.
   bool keeps_owners = false;  ///< The same for outrider.owners.
+  bool keeps_discards = false;  ///< And for outrider.discards.
   bool has_emit_message = false;
   bool emit_deletes = false;  ///< outrider.emit() deletes its rows from this table at once.
   bool may_identify = false;  ///< The role may read the system identifier.

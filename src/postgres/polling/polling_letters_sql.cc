@@ -5,6 +5,7 @@
 
 #include "core/route/outbox_layout.h"
 #include "postgres/client/sql_text.h"
+#include "postgres/dead_letters/discards.h"
 #include "postgres/polling/polling_sql.h"
 #include "postgres/snapshot/time_bounds.h"
 
@@ -125,8 +126,17 @@ std::string PollingSql::discard(const DeadLetterFilter& filter) const {
           ? fmt::format("{} AND o.attempts > 0{}", table_.waits("o."), meant(filter))
           : fmt::format("(o.tableoid, o.ctid) IN (SELECT o.refused_in, o.refused_at{}{})",
                         refused_rows("o"), meant(filter));
-  return fmt::format("{} SELECT pg_catalog.count(*) AS count FROM gone",
-                     finish_rows("gone", name_, rows));
+  const std::string discards = fmt::format(
+      R"(SELECT '' AS system_id, {slot} AS slot, '0/0' AS commit_lsn,
+  pg_catalog.row_number() OVER () AS index_in_transaction,
+  pg_catalog.clock_timestamp() AS commit_time, pg_catalog.convert_to(id, 'UTF8') AS event_id,
+  pg_catalog.convert_to({table}, 'UTF8') AS table_name
+FROM gone)",
+      fmt::arg("slot", quote_literal(slot_)),
+      fmt::arg("table", quote_literal(quote_table_name(table_.table.name))));
+  return fmt::format("{}{} SELECT pg_catalog.count(*) AS count FROM gone",
+                     finish_rows("gone", name_, rows, id_of("o") + " AS id"),
+                     keeps_discards_ ? ", kept AS (" + keep_discards_sql(discards) + ")" : "");
 }
 
 }  // namespace outrider

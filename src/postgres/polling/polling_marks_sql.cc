@@ -72,22 +72,23 @@ std::string PollingSql::reserve_marks() const {
 // Marks published rows as processed, or deletes them. Their entries in outrider.polling_refusals
 // are found by event id, since an outbox row's ctid may have changed.
 std::string PollingSql::finish_rows(std::string_view step, const std::string& target,
-                                    const std::string& rows) const {
+                                    const std::string& rows, std::string_view returning) const {
   const std::string change = polling_.on_success == OnPublished::mark
                                  ? fmt::format("UPDATE {} o SET {}", target, table_.book.mark())
                                  : fmt::format("DELETE FROM {} o", target);
   if (table_.book.notes_refusals()) {
-    return fmt::format("WITH {} AS ({} WHERE {} RETURNING 1)", step, change, rows);
+    return fmt::format("WITH {} AS ({} WHERE {} RETURNING {})", step, change, rows, returning);
   }
   return fmt::format(
       R"(WITH {step} AS (
   {change}
   WHERE {rows}
-  RETURNING o.tableoid AS relation, {event_id} AS event_id),
+  RETURNING o.tableoid AS relation, {event_id} AS event_id, {returning}),
 noted AS (
   DELETE FROM outrider.polling_refusals
-  WHERE ((relation, event_id) IN (SELECT * FROM {step})) IS TRUE))",
+  WHERE ((relation, event_id) IN (SELECT relation, event_id FROM {step})) IS TRUE))",
       fmt::arg("step", step), fmt::arg("change", change), fmt::arg("rows", rows),
+      fmt::arg("returning", returning),
       fmt::arg("event_id", fmt::format("CASE WHEN {} THEN {} END", kHasNotesSql, id_of("o"))));
 }
 

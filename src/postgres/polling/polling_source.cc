@@ -452,6 +452,7 @@ Result<> PollingSource::accept_table(Now now) {
   if (facts.has_refused) {
     sql.use_index_of_refused();
   }
+  if (facts.keeps_discards) sql.keep_discards();
   if (!facts.is_utf8) {
     sql.use_ascii();
   }

@@ -110,6 +110,9 @@ class PollingSql {
     server_ = "(SELECT system_identifier FROM pg_catalog.pg_control_system())";
   }
 
+  /// PollingFacts::keeps_discards: a discard is recorded, since its mark is that of a delivery.
+  void keep_discards() { keeps_discards_ = true; }
+
   /// The pipeline has other tables, whose refused rows need other numbers than those of this one.
   void number_apart() { numbers_apart_ = true; }
 
@@ -119,9 +122,9 @@ class PollingSql {
   std::string publish(const std::string& target, const PolledOutcomes& outcomes) const;
   std::string refuse(const std::string& target, const PolledOutcomes::Refusal& refusal) const;
   /// A WITH clause in which `step` marks or deletes the rows `o` of `target` that meet the
-  /// condition `rows`. Their notes in the side table go with them.
-  std::string finish_rows(std::string_view step, const std::string& target,
-                          const std::string& rows) const;
+  /// condition `rows`. Their notes in the side table go with them. `step` returns `returning`.
+  std::string finish_rows(std::string_view step, const std::string& target, const std::string& rows,
+                          std::string_view returning = "1") const;
   /// The row's event id, as the side table has it.
   std::string id_of(const std::string& row) const;
   /// Not refused, or its pause is over; that of a dead row never is.
@@ -155,6 +158,7 @@ class PollingSql {
   bool refused_by_key_ = false;
   bool numbers_apart_ = false;
   bool only_ascii_ = false;
+  bool keeps_discards_ = false;
   std::string slot_;
   std::int64_t attempts_max_;
   std::string name_;  ///< Of the table, quoted.

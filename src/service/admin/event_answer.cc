@@ -7,7 +7,11 @@
 #include <utility>
 
 #include "base/parse_number.h"
-#include "postgres/schema/receipt_state.h"
+#include "base/text.h"
+#include "base/timestamp_text.h"
+#include "config/config.h"
+#include "postgres/dead_letters/discards.h"
+#include "service/admin/fate_words.h"
 
 namespace outrider {
 namespace {
@@ -28,64 +32,93 @@ constexpr std::pair<const char*, std::optional<std::int64_t> EventAnswer::*> kAn
     {"number", &EventAnswer::number},
 };
 
-/// Ranks the answers that different stores give about one event.
-int authority_of(const EventAnswer& answer) {
-  if (answer.source == "table") return 0;
-  if (answer.source == "dead_letters") return 2;
-  if (answer.was_set_aside() || answer.state == event_state::kUnknown) return 1;
-  return answer.state == event_state::kDelivered ? 4 : 3;
+/// Ranks the stores by whose time, place and number describe the event best.
+int authority_of(const EventFacts& facts) {
+  if (facts.stage == EventStage::delivered) return 4;
+  if (facts.stage != EventStage::none && facts.stage != EventStage::dead_letter) return 3;
+  if (facts.letter == EventFacts::Letter::stored) return 2;
+  return facts.stage == EventStage::dead_letter ? 1 : 0;
+}
+
+void fill_in(EventAnswer& answer, const EventAnswer& lesser) {
+  for (const auto text : {&EventAnswer::type, &EventAnswer::topic, &EventAnswer::time}) {
+    if ((answer.*text).empty()) answer.*text = lesser.*text;
+  }
+  answer.row_time_ms = std::max(answer.row_time_ms, lesser.row_time_ms);
+  const auto fill = [&]<typename Fact>(Fact EventFacts::*fact) {
+    if (answer.facts.*fact == Fact()) answer.facts.*fact = lesser.facts.*fact;
+  };
+  fill(&EventFacts::is_filtered);
+  fill(&EventFacts::progress);
+  fill(&EventFacts::receipt);
+  fill(&EventFacts::letter);
+  fill(&EventFacts::discarded);
+  fill(&EventFacts::record);
+  fill(&EventFacts::stage);
+}
+
+std::string place_of_letter(const EventAnswer& answer, const std::string& letter_topic) {
+  if (answer.number) return fmt::format("as dead letter {}", *answer.number);
+  return letter_topic.empty() ? "for a retry"
+                              : fmt::format("in the dead-letter topic \"{}\"", letter_topic);
 }
 
 }  // namespace
 
-void EventAnswer::set(std::string new_state, std::string new_reason, std::string new_message) {
-  state = std::move(new_state);
-  reason = std::move(new_reason);
-  message = std::move(new_message);
+const char* state_of(Fate fate) { return words_of(fate).state; }
+
+bool is_uuid_text(std::string text) {
+  std::ranges::replace_if(
+      text, [](char c) { return is_digit(c) || (c >= 'a' && c <= 'f'); }, '0');
+  return text == "00000000-0000-0000-0000-000000000000";
 }
 
-void EventAnswer::set_dead_letter(const std::string& why, const std::string& error,
-                                  const std::string& letter_topic) {
-  const std::string kept = number ? fmt::format("as dead letter {}", *number)
-                                  : fmt::format("in the dead-letter topic \"{}\"", letter_topic);
-  source = "dead_letters";
-  if (why == "key_parked") {
-    return set(event_state::kWaiting, why,
-               "An earlier event of its key was refused. This one is kept " + kept +
-                   ", and is sent when the key is released.");
-  }
-  if (why == "postponed") {
-    return set(event_state::kWaiting, why,
-               "Its receiver does not take it yet. It is kept " + kept + ", and is tried again.");
-  }
-  set(event_state::kDeadLetter, why,
-      "It could not be sent (" + why + "), and is kept " + kept + ".");
-  cause = error;
+std::vector<std::string> spellings_of(const std::string& typed) {
+  const std::string lower = to_lower(typed);
+  if (lower == typed || !is_uuid_text(lower)) return {typed};
+  return {typed, lower};
 }
 
-void EventAnswer::set_row(const std::string& why) {
-  source = "table";
-  if (why.empty()) {
-    set(event_state::kFiltered, why, "The pipeline's filter does not select its type.");
-  } else if (why == "backlog") {
-    set(event_state::kWaiting, why,
-        "It is safe in PostgreSQL, and the relay has not published it yet.");
-  } else if (why == row_receipt::kSent) {
-    set(event_state::kDelivered, why,
-        "Its row has a receipt: it was acknowledged, unless it became a dead letter that was "
-        "discarded or is kept in a topic.");
-  } else if (why == row_receipt::kAccepted) {
-    set(event_state::kUnknown, why, "It was not sent, and an operator has accepted that.");
-  } else if (why == "missing") {
-    set(event_state::kUnknown, why,
-        "It was not sent: the relay has passed its row, which has no receipt. The row is safe in "
-        "the outbox table, and outrider repair --apply sends all such rows.");
-  } else if (why == "passed") {
-    set(event_state::kUnknown, why,
-        "The relay has passed its row. It was delivered, unless it became a dead letter or is "
-        "older than the pipeline.");
-  } else {
-    set(event_state::kUnknown, why, "Its row is in the table, and may or may not have been sent.");
+// A letter keeps the reason for which it was stored, even if a release has refused it since.
+void EventAnswer::add_letter(DeadLetterReason why, std::int64_t attempts) {
+  facts.letter = EventFacts::Letter::stored;
+  facts.reason = only_waits(why) && attempts > 0 ? DeadLetterReason::refused : why;
+}
+
+void EventAnswer::add_discards(const std::vector<Discard>& discards) {
+  facts.discarded = EventFacts::Discarded::no;
+  for (const Discard& discard : discards) {
+    if (discard.event_id != id) continue;
+    facts.discarded = std::max(facts.discarded, discard_fact(discard, table, row_time_ms));
+  }
+}
+
+void EventAnswer::judge(const PipelineConfig& config) {
+  const Fate fate = fate_of(facts);
+  const FateWords words = words_of(fate);
+  const std::string& letter_topic = config.dead_letters.topic;
+  state = words.state;
+  reason = fate == Fate::dead_letter ? to_string(facts.reason) : words.reason;
+  source = words.source;
+  message = fmt::format(fmt::runtime(words.message), fmt::arg("why", reason),
+                        fmt::arg("broker", words_of(config.sink()).name),
+                        fmt::arg("kept", place_of_letter(*this, letter_topic)));
+  if (was_set_aside() && !number && letter_topic.empty()) source = "relay";
+  if (fate == Fate::filtered && facts.stage == EventStage::filtered) source = "relay";
+  if (fate == Fate::acknowledged && retried) {
+    reason = "retried";
+    message.insert(message.size() - 1, " when its dead letter was retried");
+  }
+  if (fate == Fate::republished && number) {
+    message += fmt::format(" Its dead letter {} is still kept, and can be discarded.", *number);
+  }
+  if (fate == Fate::receipted || fate == Fate::republished) {
+    topic.clear();  // It is that of the present route, or of an attempt that failed.
+    if (facts.record == EventFacts::Record::absent) {
+      message +=
+          " Its record is not in the topic that the present route gives, so either the route has "
+          "changed since, or Kafka has lost the record.";
+    }
   }
 }
 
@@ -113,18 +146,30 @@ void FoundEvents::merge(const FoundEvents& other) {
       --known_ahead;
       next = std::max(next, events.rend() - known);
       EventAnswer lesser = each;
-      if (authority_of(each) >= authority_of(*known)) std::swap(*known, lesser);
-      for (const auto fact : {&EventAnswer::type, &EventAnswer::topic, &EventAnswer::time}) {
-        if (((*known).*fact).empty()) (*known).*fact = lesser.*fact;
-      }
+      if (authority_of(each.facts) >= authority_of(known->facts)) std::swap(*known, lesser);
+      fill_in(*known, lesser);
       continue;
     }
     // A row that the relay has not read comes after all that it has.
-    if (known_ahead <= 0 && each.reason == "backlog") next = std::ssize(events);
+    if (known_ahead <= 0 && fate_of(each.facts) == Fate::backlog) next = std::ssize(events);
     events.insert(events.begin() + next++, each);
   }
   for (const Gap& gap : other.gaps) add_gap(gap.source, gap.code, gap.message);
   more = more || other.more;
+}
+
+void FoundEvents::add_discards(const std::vector<Discard>& discards, bool lists_others) {
+  for (const Discard& discard : discards) {
+    const auto is_concerned = [&discard](const EventAnswer& each) {
+      return each.id == discard.event_id && (each.table == discard.table || !discard.is_placed);
+    };
+    if (!lists_others || std::ranges::any_of(events, is_concerned)) continue;
+    EventAnswer& event = events.emplace_back();
+    event.id = discard.event_id;
+    event.table = discard.table;
+    event.time = rfc3339_text(discard.time_ms).value_or("");
+  }
+  for (EventAnswer& event : events) event.add_discards(discards);
 }
 
 void FoundEvents::keep_newest() {

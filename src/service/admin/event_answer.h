@@ -11,17 +11,28 @@
 #include <vector>
 
 #include "base/json.h"
+#include "service/admin/event_fate.h"
 
 namespace outrider {
+
+struct PipelineConfig;
 
 namespace event_state {
 inline constexpr char kDelivered[] = "delivered";
 inline constexpr char kInFlight[] = "in_flight";
 inline constexpr char kWaiting[] = "waiting";
 inline constexpr char kDeadLetter[] = "dead_letter";
+inline constexpr char kDiscarded[] = "discarded";
 inline constexpr char kFiltered[] = "filtered";
 inline constexpr char kUnknown[] = "unknown";
 }  // namespace event_state
+
+const char* state_of(Fate fate);
+
+/// Whether the text is a UUID as PostgreSQL prints it.
+bool is_uuid_text(std::string text);
+/// The spellings in which a typed id or key is looked for: a UUID also in lower case.
+std::vector<std::string> spellings_of(const std::string& typed);
 
 /// One event's delivery state. Unknown or inapplicable fields are empty and omitted from the JSON.
 struct EventAnswer {
@@ -43,12 +54,17 @@ struct EventAnswer {
   std::optional<std::int64_t> offset;
   std::optional<std::int64_t> number;  ///< The number of the event's dead letter.
 
-  void set(std::string new_state, std::string new_reason, std::string new_message);
-  /// Says that the event is a dead letter: in a table if it has a `number`, else in `letter_topic`.
-  void set_dead_letter(const std::string& why, const std::string& error,
-                       const std::string& letter_topic);
-  /// Says what is known of an event from its outbox row alone. No reason means that it is filtered.
-  void set_row(const std::string& why);
+  /// What has been gathered about the event. These are not part of the JSON.
+  EventFacts facts;
+  std::int64_t row_time_ms = kUnknownTime;
+  bool retried = false;  ///< The last attempt that the relay remembers was a dead letter's retry.
+
+  /// Adds the fact that the event is a dead letter, after so many refusals.
+  void add_letter(DeadLetterReason why, std::int64_t attempts);
+  /// Adds what `discards`, which include all that have its id, say about the event.
+  void add_discards(const std::vector<Discard>& discards);
+  /// Sets `state`, `reason`, `message` and `source` by the fate that follows from the facts.
+  void judge(const PipelineConfig& config);
   bool is_same(const EventAnswer& other) const;
   bool was_set_aside() const {
     return state == event_state::kDeadLetter || reason == "key_parked" || reason == "postponed";
@@ -74,9 +90,12 @@ struct FoundEvents {
 
   /// Ignores a gap of a kind that is already listed, since there may be thousands of tables.
   void add_gap(std::string source, std::string code, std::string message);
-  /// Adds what another store knows. An event that is in both keeps its place, and gets the state
-  /// that says more. The others follow the event that precedes them in `other`.
+  /// Adds what another store knows. An event that is in both keeps its place, and gets the facts
+  /// of both. The others follow the event that precedes them in `other`.
   void merge(const FoundEvents& other);
+  /// `discards` include all that have the events' ids. With `lists_others`, one that concerns none
+  /// of them becomes an event, whose row is gone or was not looked for.
+  void add_discards(const std::vector<Discard>& discards, bool lists_others);
   void keep_newest();
 };
 

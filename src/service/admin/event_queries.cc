@@ -6,6 +6,7 @@
 #include <map>
 #include <random>
 #include <span>
+#include <tuple>
 #include <utility>
 
 #include "base/parse_number.h"
@@ -22,33 +23,27 @@ constexpr std::uint64_t kTailEventsDefault = 10;
 /// Bounds the work for a busy key, and leaves room for several attempts at each event shown.
 constexpr std::size_t kKeyAttemptsMax = 4 * FoundEvents::kShownMax;
 
-const char* state_of(const RecentEvent& event) {
-  switch (event.stage) {
-    case EventStage::delivered:
-      return event_state::kDelivered;
-    case EventStage::dead_letter:
-      return only_waits(event.reason) ? event_state::kWaiting : event_state::kDeadLetter;
-    case EventStage::filtered:
-      return event_state::kFiltered;
-    case EventStage::sent:
-    case EventStage::uncommitted:
-      return event_state::kInFlight;
-    default:
-      return event_state::kWaiting;
-  }
+EventFacts facts_of(const RecentEvent& event) {
+  return {.stage = event.stage, .reason = event.reason};
+}
+
+/// The state that the event had when the relay noted it.
+const char* noted_state(const RecentEvent& event) {
+  EventFacts facts = facts_of(event);
+  if (event.stage == EventStage::dead_letter) facts.letter = EventFacts::Letter::stored;
+  return state_of(fate_of(facts));
 }
 
 EventAnswer answer_of(const RecentEvent& event) {
   EventAnswer answer;
   answer.id = event.id;
-  answer.state = state_of(event);
   answer.pipeline = event.pipeline;
   answer.table = event.table;
   answer.type = event.type;
   answer.topic = event.topic;
   answer.time = time_text(event.at);
-  if (event.stage == EventStage::dead_letter) answer.reason = to_string(event.reason);
-  if (event.retried) answer.reason = "retried";
+  answer.facts = facts_of(event);
+  answer.retried = event.retried;
   if (event.stage == EventStage::delivered && event.place.offset >= 0) {
     answer.partition = event.place.partition;
     answer.offset = event.place.offset;
@@ -56,35 +51,40 @@ EventAnswer answer_of(const RecentEvent& event) {
   return answer;
 }
 
-void explain_stage(const RecentEvent& event, const std::string& broker, EventAnswer& answer) {
-  switch (event.stage) {
-    case EventStage::none:
-    case EventStage::held:
-      return answer.set(answer.state, "held", "The relay has read it and cannot send it yet.");
-    case EventStage::sent:
-      return answer.set(answer.state, "unacknowledged",
-                        "The relay is sending it, and " + broker + " has not acknowledged it yet.");
-    case EventStage::uncommitted:
-      return answer.set(answer.state, "uncommitted",
-                        "Kafka has it in a transaction that is not yet known to be committed.");
-    case EventStage::lost:
-      return answer.set(answer.state, "interrupted",
-                        "An attempt to send it was not acknowledged. The relay will try again.");
-    case EventStage::refused:
-      return answer.set(answer.state, "refused",
-                        "It cannot be sent, and is about to be stored as a dead letter.");
-    case EventStage::dead_letter:
-      answer.message = only_waits(event.reason)
-                           ? "It was set aside, because its key is parked."
-                           : "It could not be sent to " + broker + " and became a dead letter.";
-      return;
-    case EventStage::filtered:
-      return answer.set(answer.state, "", "The pipeline's filter did not select its type.");
-    case EventStage::delivered:
-      answer.message = broker + " acknowledged it" +
-                       (event.retried ? " when its dead letter was retried." : ".");
-  }
+EventAnswer tail_line_of(const RecentEvent& event) {
+  EventAnswer answer = answer_of(event);
+  answer.state = noted_state(event);
+  if (event.stage == EventStage::dead_letter) answer.reason = to_string(event.reason);
+  if (event.retried) answer.reason = "retried";
+  return answer;
 }
+
+/// Knows which entries about a set-aside event were overtaken by a retry or a release.
+class LatestAttempts {
+ public:
+  explicit LatestAttempts(const RecentEvents& events) {
+    events.each_settled(0, [this](const RecentEvent& event) {
+      if (event.stage == EventStage::dead_letter) latest_.emplace(name_of(event), 0);
+    });
+    if (latest_.empty()) return;
+    events.each_settled(0, [this](const RecentEvent& event) {
+      const auto found = latest_.find(name_of(event));
+      if (found != latest_.end()) found->second = std::max(found->second, event.number);
+    });
+  }
+
+  bool is_outdated(const RecentEvent& event) const {
+    return event.stage == EventStage::dead_letter && !event.id.empty() &&
+           event.number < latest_.at(name_of(event));
+  }
+
+ private:
+  using Name = std::tuple<std::string_view, std::string_view, std::string_view>;
+
+  static Name name_of(const RecentEvent& event) { return {event.id, event.table, event.pipeline}; }
+
+  std::map<Name, std::uint64_t> latest_;
+};
 
 struct TailQuery {
   using Field = std::string_view (*)(const RecentEvent&);
@@ -110,7 +110,7 @@ Result<TailQuery> tail_query_of(const ControlArguments& arguments) {
       {"type", [](const RecentEvent& event) { return event.type; }},
       {"table", [](const RecentEvent& event) { return event.table; }},
       {"topic", [](const RecentEvent& event) { return event.topic; }},
-      {"state", [](const RecentEvent& event) { return std::string_view(state_of(event)); }},
+      {"state", [](const RecentEvent& event) { return std::string_view(noted_state(event)); }},
   };
   TailQuery query;
   for (const auto& [name, values] : arguments) {
@@ -154,13 +154,15 @@ std::string_view oldest_unsettled_id(const Pipeline& pipeline) {
 
 }  // namespace
 
-FoundEvents recent_events(const SupervisedPipeline& supervised, std::string_view id,
-                          std::string_view key, FoundEvents* retries) {
+FoundEvents recent_events(const SupervisedPipeline& supervised, const std::string& id,
+                          const std::string& key, FoundEvents* retries) {
   const Pipeline& pipeline = supervised.current();
-  const std::string cause = unready_cause(supervised);
-  const std::string_view front = oldest_unsettled_id(pipeline);
-  const std::vector<RecentEvent> attempts =
-      key.empty() ? pipeline.journal()->find(id) : pipeline.journal()->find_key(key);
+  std::vector<RecentEvent> attempts;
+  for (const std::string& text : spellings_of(key.empty() ? id : key)) {
+    const EventJournal& journal = *pipeline.journal();
+    std::ranges::copy(key.empty() ? journal.find(text) : journal.find_key(text),
+                      std::back_inserter(attempts));
+  }
   const std::span newest = std::span(attempts).last(std::min(attempts.size(), kKeyAttemptsMax));
   FoundEvents found;
   found.more = newest.size() < attempts.size();
@@ -168,14 +170,7 @@ FoundEvents recent_events(const SupervisedPipeline& supervised, std::string_view
     // A standby relay reports only the events that it delivered. Its other entries may be stale,
     // because the active relay may have delivered those events since.
     if (stands_by(pipeline) && event.stage != EventStage::delivered) continue;
-    EventAnswer answer = answer_of(event);
-    answer.source = "relay";
-    explain_stage(event, pipeline.sink_words().name, answer);
-    if (event.number == 0 && event.stage != EventStage::filtered) {
-      answer.cause = cause;
-      if (answer.state == event_state::kWaiting && front != event.id) answer.behind = front;
-    }
-    (event.retried && !key.empty() ? *retries : found).events.push_back(std::move(answer));
+    (event.retried && !key.empty() ? *retries : found).events.push_back(answer_of(event));
   }
   if (key.empty()) return found;
   FoundEvents each_once;
@@ -183,20 +178,38 @@ FoundEvents recent_events(const SupervisedPipeline& supervised, std::string_view
   return each_once;
 }
 
-void explain_rows(const SupervisedPipeline& supervised, bool all_recent,
+void add_progress(const SupervisedPipeline& supervised, bool all_recent,
                   std::vector<EventAnswer>& rows) {
+  using Progress = EventFacts::Progress;
   const Pipeline& pipeline = supervised.current();
   const bool sees_all = all_recent && !stands_by(pipeline) &&
                         !pipeline.config().source.allow_row_filter &&
                         !pipeline.config().outbox.skip_replicated;
   const std::string since = time_text(pipeline.journal()->complete_since());
+  for (EventAnswer& row : rows) {
+    Progress& progress = row.facts.progress;
+    if (progress == Progress::passed && pipeline.sends_older_rows()) progress = Progress::pending;
+    if (progress == Progress::pending && sees_all && row.time > since) progress = Progress::ahead;
+  }
+}
+
+void judge_events(const SupervisedPipeline& supervised, std::vector<EventAnswer>& events) {
+  const Pipeline& pipeline = supervised.current();
   const std::string cause = unready_cause(supervised);
   const std::string_view front = oldest_unsettled_id(pipeline);
-  for (EventAnswer& row : rows) {
-    if (row.reason == "passed" && pipeline.sends_older_rows()) row.set_row("unconfirmed");
-    if (row.reason == "unconfirmed" && sees_all && row.time > since) row.set_row("backlog");
-    if (row.reason == "backlog") row.behind = front;
-    if (row.reason == "backlog" || row.reason == "unconfirmed") row.cause = cause;
+  for (EventAnswer& event : events) {
+    const KafkaProducerSink* const kafka = pipeline.kafka();
+    const Trouble of_topic = kafka != nullptr ? kafka->topic_trouble(event.topic) : Trouble();
+    event.facts.topic_fails = of_topic.has_value();
+    event.pipeline = pipeline.name();
+    event.judge(pipeline.config());
+    const Fate fate = fate_of(event.facts);
+    if (fate == Fate::topic_fails) {
+      event.cause = describe(*of_topic);
+    } else if (is_under_way(fate) || fate == Fate::backlog || fate == Fate::unconfirmed) {
+      event.cause = cause;
+      if (event.state == event_state::kWaiting && front != event.id) event.behind = front;
+    }
   }
 }
 
@@ -227,8 +240,13 @@ Result<std::string> tail_json(const RecentEvents& events, const ControlArguments
   std::uint64_t after = std::min(query.after.value_or(0), cursor);
   // Collect the matching events' sequence numbers first, to copy only the events in the reply.
   std::vector<std::uint64_t> numbers;
+  // A client with a cursor follows the changes, so it gets each of them.
+  const auto latest = query.after ? std::nullopt : std::optional(LatestAttempts(events));
+  const auto is_listed = [&](const RecentEvent& event) {
+    return query.matches(event) && !(latest && latest->is_outdated(event));
+  };
   events.each_settled(after, [&](const RecentEvent& event) {
-    if (query.matches(event)) numbers.push_back(event.number);
+    if (is_listed(event)) numbers.push_back(event.number);
   });
   const auto nth = [&numbers](std::size_t index) {
     std::ranges::nth_element(numbers, numbers.begin() + static_cast<std::ptrdiff_t>(index));
@@ -244,13 +262,13 @@ Result<std::string> tail_json(const RecentEvents& events, const ControlArguments
   events.each_settled(after, [&](const RecentEvent& event) {
     if (event.number > cursor) return;
     --missed;
-    if (query.matches(event)) shown.push_back(event);
+    if (is_listed(event)) shown.push_back(event);
   });
   std::ranges::sort(shown, {}, &RecentEvent::number);
   JsonWriter json;
   json.open_object().name("process").number(process_mark()).name("cursor").number(cursor);
   json.name("missed").number(query.after ? missed : 0).name("events").open_array();
-  for (const RecentEvent& event : shown) answer_of(event).append_to(json);
+  for (const RecentEvent& event : shown) tail_line_of(event).append_to(json);
   return json.close_array().close_object().json();
 }
 

@@ -30,24 +30,31 @@ std::string spelled_sql(const std::vector<Column>& columns, const OutboxLayout& 
   return column.type_oid == kByteaOid ? "encode(" + value + ", 'hex')" : "concat(" + value + ")";
 }
 
-/// Returns a condition on the key $1 that can use an index. It never casts a key that does not fit
-/// the column, because the server would write that key to its log.
-std::string indexed_sql(const ColumnTraits& column, std::string key) {
-  std::string equals = "o." + quote_always(column.name) + " = $1";
-  if (column.is_integer()) return parse_number(key) ? equals + "::int8" : "false";
-  if (column.type == kTextOid || column.type == kVarcharOid) return equals;
-  std::ranges::replace_if(
-      key, [](char c) { return is_digit(c) || (c >= 'a' && c <= 'f'); }, '0');
+/// Returns a condition on the key's spellings $1 and $2 that can use an index. It never casts a key
+/// that does not fit the column, because the server would write that key to its log.
+std::string indexed_sql(const ColumnTraits& column, const std::string& key) {
+  const std::string name = "o." + quote_always(column.name);
+  if (column.is_integer()) return parse_number(key) ? name + " = $1::int8" : "false";
+  if (column.type == kTextOid || column.type == kVarcharOid) return name + " IN ($1, $2)";
   if (column.type != kUuidOid) return "true";
-  return key == "00000000-0000-0000-0000-000000000000" ? equals + "::uuid" : "false";
+  return is_uuid_text(key) ? name + " = $1::uuid" : "false";
 }
 
-/// Returns the reason of the row `o`. The slot's catalog_xmin passes a transaction only after the
-/// relay has confirmed its commit.
-std::string reason_sql(const PipelineConfig& config, const std::vector<ColumnTraits>& traits) {
+constexpr char kStaleReceipts[] = "stale";
+
+EventFacts::Progress progress_of(std::string_view word) {
+  using Progress = EventFacts::Progress;
+  if (word == "ahead") return Progress::ahead;
+  if (word == "marked") return Progress::marked;
+  return word == "passed" ? Progress::passed : Progress::pending;
+}
+
+/// Returns a word for progress_of() about the row `o`, or NULL if it is no event. The slot's
+/// catalog_xmin passes a transaction only after the relay has confirmed its commit.
+std::string progress_sql(const PipelineConfig& config, const std::vector<ColumnTraits>& traits) {
   if (polls(config)) {
     const Bookkeeping book = Bookkeeping::of(traits, config.source.polling);
-    return fmt::format("CASE WHEN {} THEN 'backlog' WHEN {} THEN 'passed' END", book.waits("o."),
+    return fmt::format("CASE WHEN {} THEN 'ahead' WHEN {} THEN 'marked' END", book.waits("o."),
                        book.is_event("o."));
   }
   return fmt::format(
@@ -58,28 +65,25 @@ std::string reason_sql(const PipelineConfig& config, const std::vector<ColumnTra
         AND wal_status <> 'lost'
         AND (age(o.xmin) > age(catalog_xmin) OR confirmed_flush_lsn >= ({record_end})))
     THEN 'passed'
-  ELSE 'unconfirmed'
+  ELSE 'pending'
 END)",
       fmt::arg("slot", quote_literal(config.source.slot)),
       fmt::arg("record_end", kLastRecordEndSql));
 }
 
-/// Refines that reason by the row's receipts. A row without one is missing only if the statement's
-/// snapshot has all receipts up to the slot's position.
-std::string receipt_reason_sql(const TableReceipts& receipts, const std::string& by_slot) {
-  const std::string missing = fmt::format(
+/// A row has no receipt only if the statement's snapshot has all up to the slot's position.
+std::string receipt_word_sql(const TableReceipts& receipts) {
+  const std::string none = fmt::format(
       R"(CASE
-  WHEN {by_slot} = 'passed'
-      AND EXISTS (
-        SELECT FROM outrider.receipt_pipelines p
-        JOIN pg_replication_slots s ON s.slot_name = p.slot
-        WHERE p.slot = {slot} AND p.position >= s.confirmed_flush_lsn)
-    THEN 'missing'
-  ELSE 'unconfirmed'
+  WHEN EXISTS (
+      SELECT FROM outrider.receipt_pipelines p
+      JOIN pg_replication_slots s ON s.slot_name = p.slot
+      WHERE p.slot = {} AND p.position >= s.confirmed_flush_lsn)
+    THEN '{}'
+  ELSE '{}'
 END)",
-      fmt::arg("by_slot", by_slot), fmt::arg("slot", quote_literal(receipts.slot)));
-  return fmt::format("coalesce(nullif({}, '{}'), {})", row_receipt_sql(receipts, missing),
-                     row_receipt::kEarlier, by_slot);
+      quote_literal(receipts.slot), row_receipt::kNone, kStaleReceipts);
+  return row_receipt_sql(receipts, none);
 }
 
 /// `searched` is the place in the layout whose value must be `key`.
@@ -96,29 +100,36 @@ std::string key_rows_sql(const PipelineConfig& config, const QualifiedName& tabl
        {description.order(sorted.polled, sorted.time), description.serial(), time}) {
     if (each != nullptr) order += "o." + quote_always(each->name) + " DESC, ";
   }
-  std::string reason = reason_sql(config, traits);
-  if (receipts) reason = receipt_reason_sql(*receipts, reason);
+  std::string progress = progress_sql(config, traits);
   const auto type = find_type_place(columns, config.outbox);
   if (type && !config.outbox.filter.empty()) {
-    reason = fmt::format("CASE WHEN {} THEN {} END", filter_sql(config.outbox.filter, *type, "o."),
-                         reason);
+    progress = fmt::format("CASE WHEN {} THEN {} END",
+                           filter_sql(config.outbox.filter, *type, "o."), progress);
   }
+  const bool is_zoned = time != nullptr && time->type == kTimestamptzOid;
+  // A time without a zone may be local time, so only its earliest reading is certain.
+  const std::string earliest_ms =
+      time == nullptr
+          ? "NULL"
+          : fmt::format("(({}) - {}) * 1000", receipt_second_sql("o." + quote_always(time->name)),
+                        is_zoned ? 0 : kZoneAheadMax);
   return fmt::format(
       R"(SELECT {id} AS id,
   {type} AS type,
-  {reason} AS reason,
+  {progress} AS progress,
+  {receipt} AS receipt,
+  ({earliest_ms})::text AS earliest_ms,
   to_char({time}::timestamptz, 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"') AS time
 FROM {table} o
-WHERE {indexed} AND {key} = $1
+WHERE {indexed} AND {key} IN ($1, $2)
 ORDER BY {order}age(o.xmin), o.ctid DESC
 LIMIT {limit})",
       fmt::arg("id", spelled_sql(columns, layout, layout.id)),
       fmt::arg("type",
                type && layout.event_type ? spelled_sql(columns, layout, *layout.event_type) : "''"),
-      fmt::arg("reason", reason),
-      fmt::arg("time", time != nullptr && time->type == kTimestamptzOid
-                           ? "o." + quote_always(time->name)
-                           : "NULL"),
+      fmt::arg("progress", progress), fmt::arg("earliest_ms", earliest_ms),
+      fmt::arg("receipt", receipts ? receipt_word_sql(*receipts) : "''"),
+      fmt::arg("time", is_zoned ? "o." + quote_always(time->name) : "NULL"),
       fmt::arg("table", quote_table_name(table)),
       fmt::arg("indexed", searched < traits.size() ? indexed_sql(traits[searched], key) : "true"),
       fmt::arg("key", spelled_sql(columns, layout, searched)), fmt::arg("order", order),
@@ -131,10 +142,10 @@ std::string limit_statements_sql(std::chrono::milliseconds time) {
 
 }  // namespace
 
-KeyRows::KeyRows(EventLoop& loop, const PipelineConfig& config, std::string key, MonoTime end,
-                 By by)
+KeyRows::KeyRows(EventLoop& loop, const PipelineConfig& config, const std::string& key,
+                 MonoTime end, By by)
     : config_(with_native_columns(config)),
-      key_(std::move(key)),
+      spellings_(spellings_of(key)),
       by_(by),
       end_(end),
       runner_(loop, SideConnection::Purpose::trace, config.source,
@@ -228,9 +239,9 @@ Result<> KeyRows::search_table(const QueryResult& described, Now now) {
     return end_table(now);
   }
   return runner_.submit(key_rows_sql(config_, tables_.back(), traits, columns, *layout, *searched,
-                                     key_, receipts_.receipts_of(tables_.back())),
-                        {{kTextOid, key_}}, now, time_left(now) + kCancelWait,
-                        then(&KeyRows::take_rows));
+                                     spellings_.back(), receipts_.receipts_of(tables_.back())),
+                        {{kTextOid, spellings_.back()}, {kTextOid, spellings_.front()}}, now,
+                        time_left(now) + kCancelWait, then(&KeyRows::take_rows));
 }
 
 Result<> KeyRows::take_rows(const QueryResult& rows, Now now) {
@@ -242,7 +253,12 @@ Result<> KeyRows::take_rows(const QueryResult& rows, Now now) {
     event.time = rows.text(row, "time");
     event.pipeline = config_.name;
     event.table = quote_table_name(tables_.back());
-    event.set_row(rows.text(row, "reason"));
+    event.row_time_ms = rows.number(row, "earliest_ms").value_or(kUnknownTime);
+    event.facts.is_filtered = !rows.value(row, "progress");
+    event.facts.progress = progress_of(rows.text(row, "progress"));
+    const std::string receipt = rows.text(row, "receipt");
+    event.facts.receipt =
+        receipt == kStaleReceipts ? EventFacts::Receipt::stale : receipt_fact(receipt, true);
   }
   // Only the time can order the rows of different tables.
   std::vector<EventAnswer> all;

@@ -23,14 +23,13 @@ class KeyRows {
   enum class By : std::uint8_t { key, id };
 
   /// The server cancels a statement that is still running at `end`.
-  KeyRows(EventLoop& loop, const PipelineConfig& config, std::string key, MonoTime end,
+  KeyRows(EventLoop& loop, const PipelineConfig& config, const std::string& key, MonoTime end,
           By by = By::key);
 
   /// Continues the search, and returns true when it is over.
   bool step(Now now);
   std::optional<MonoTime> deadline() const { return runner_.deadline(); }
-  /// A row is `filtered`, `waiting` to be polled, or `unknown` (`passed` or `unconfirmed`). With
-  /// receipts it can also be `delivered`, `missing` or `accepted`.
+  /// The events have the facts of their rows, and are not judged yet.
   FoundEvents& found() { return found_; }
 
  private:
@@ -44,7 +43,7 @@ class KeyRows {
   SqlRunner::OnAnswer then(Result<> (KeyRows::*take)(const QueryResult&, Now));
 
   const PipelineConfig config_;
-  const std::string key_;
+  const std::vector<std::string> spellings_;
   const By by_;
   const MonoTime end_;
   SideConnection runner_;

@@ -1,8 +1,8 @@
 // The control command `trace` finds the events of one id or key, with one job for each pipeline.
 //
-// A job reads the dead letters, then the outbox tables if asked, and last the recent events, which
-// are thus the freshest. A store that cannot be read is a gap in the answer, not an error. No
-// answer or error holds a key, a payload or a dead letter's message. Thread: loop.
+// A job reads the dead letters, the outbox tables if asked, the discards, and last the recent
+// events, which are thus the freshest. A store that cannot be read is a gap in the answer, not an
+// error. No answer or error holds a key, a payload or a dead letter's message. Thread: loop.
 #pragma once
 
 #include <memory>

@@ -26,6 +26,7 @@
 #include "service/pipeline/pipeline.h"
 #include "service/pipeline/pipeline_sink.h"
 #include "service/pipeline/relay_log.h"
+#include "service/pipeline/resend_notes.h"
 
 namespace outrider {
 namespace {
@@ -186,6 +187,7 @@ struct Republish::Parts {
   std::unique_ptr<RecordMapper> mapper;
   PassedOver passed_over;
   std::unique_ptr<SpanTracer> tracer;
+  std::unique_ptr<ResendNotes> notes;
   std::unique_ptr<Relay> relay;
   Now now{};
   std::optional<Error> count_error;
@@ -242,6 +244,8 @@ Result<std::unique_ptr<Republish>> Republish::create(EventLoop& loop, Log& log, 
     ports.letter_writer = &parts->passed_over;
     ports.receipts = parts->receipts.get();
     ports.tracer = parts->tracer.get();
+    parts->notes = std::make_unique<ResendNotes>(loop, config, note, clock.now().wall);
+    ports.journal = &parts->notes->journal();
     parts->relay = std::make_unique<Relay>(relay_options(config), ports);
     parts->passed_over.receipts = &parts->relay->receipts();
   }
@@ -264,15 +268,17 @@ void Republish::turn(Now now) {
     return;
   }
   const bool paused = parts.live != nullptr && parts.live->paused_by_operator();
-  paused ? parts.relay->pause() : parts.relay->resume();
+  parts.notes->drive(now);
+  paused || parts.notes->is_full() ? parts.relay->pause() : parts.relay->resume();
   parts.relay->note_work(thread_time());
   parts.registry->drive(now.mono);
   parts.relay->turn(now);
+  parts.notes->drive(now);
   parts.source->flushed(parts.relay->tracker().flushed_lsn());
   if (parts.source->state() == SourceState::closed) parts.source->drive_closed(now);
   if (parts.source->at_end() && parts.relay->tracker().idle() && !parts.relay->stopping()) {
     parts.relay->receipts().save(Lsn(), SaveMode::exact);
-    if (parts.relay->receipts().has_unwritten()) return;
+    if (parts.relay->receipts().has_unwritten() || parts.notes->has_unwritten()) return;
     parts.search.rows_were_sent();
     parts.relay->request_stop(now);
   }
@@ -324,7 +330,7 @@ std::optional<MonoTime> Republish::deadline() const {
   }
   const std::optional<MonoTime> read = parts_->source->deadline();
   if (parts_->only_count) return read;
-  return earliest(read,
+  return earliest(earliest(read, parts_->notes->deadline()),
                   earliest(parts_->relay->deadline(parts_->now), parts_->registry->deadline()));
 }
 

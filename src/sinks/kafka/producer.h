@@ -72,6 +72,9 @@ class KafkaProducerSink : public EventSink, public PipelineSink {
   /// Nothing before the topic was first produced to.
   virtual const TopicLimits* topic_limits(std::string_view topic) const = 0;
 
+  /// Why the topic's records wait in the sink, if they do.
+  virtual Trouble topic_trouble(std::string_view topic) const = 0;
+
   /// Records handed over with a time that their topic would not keep or accept.
   virtual std::uint64_t expired_records() const = 0;
 

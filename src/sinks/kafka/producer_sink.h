@@ -52,6 +52,7 @@ class ProducerSink final : public KafkaProducerSink {
   bool leave_loop() override;
   std::optional<MonoTime> deadline() const override;
   const TopicLimits* topic_limits(std::string_view topic) const override;
+  Trouble topic_trouble(std::string_view topic) const override { return waiting_.error_of(topic); }
   std::uint64_t expired_records() const override { return expired_; }
   const SinkStats& stats() const override { return client_.stats(); }
   std::optional<std::int32_t> partition_of(std::string_view topic,

@@ -111,7 +111,7 @@ def test_an_event_waits_behind_one_whose_topic_is_missing(traced, sink):
     missing = s.topic + "-missing"
     first = s.emit(missing, key="same")
     wait_until(lambda: missing in s.trace(first).get("cause", ""), PATIENCE_S, "the cause", 0.1)
-    s.trace(first, state="in_flight" if sink == "kafka" else "waiting")
+    s.trace(first, state="waiting", reason="topic_fails" if sink == "kafka" else "held")
     second = s.emit(key="same")
     if sink == "kafka":  # It keeps a key's order only within a topic.
         s.trace(second, state="delivered")
@@ -128,7 +128,7 @@ def test_an_event_waits_behind_the_dead_letter_of_its_key(traced):
     s.trace(follower, state="waiting", reason="key_parked", behind=poison)
     assert not s.consumed(follower)
     s.run("dead-letters discard", "--id", poison, "--id", elsewhere)
-    s.trace(poison, state="unknown", reason="letter_gone")
+    s.trace(poison, state="discarded")
     s.run("dead-letters release", f"{PRIVATE}-same")
     s.expect_delivered(follower, reason="retried")
 
@@ -167,15 +167,16 @@ def test_a_broker_that_keeps_nothing_cannot_confirm_an_older_event(traced, sink)
     s.trace(event, state="unknown", reason="passed")
 
 
+@pytest.mark.usefixtures("reporting")
 def test_a_row_that_never_reached_kafka_gets_the_command_that_sends_it(traced):
-    s = traced()
-    event = s.emit(ILLEGAL_TOPIC)
-    s.trace(event, source="dead_letters")
-    s.run("dead-letters discard", "--id", event)
+    s = traced({"filter": {"exclude": ["Draft"]}})
+    event = s.emit("Draft")
+    s.trace(event, state="filtered")
     s.relay.stop()
+    s.sql(f"UPDATE {s.tables[0]} SET event_type = %s", (ILLEGAL_TOPIC,))  # Updates are not sent.
     s.start()
     s.trace(event, state="unknown", reason="unmappable")
-    s.route_all_to_the_topic()
+    s.sql(f"UPDATE {s.tables[0]} SET event_type = %s", (s.topic,))
     s.run_line(s.trace(event, state="unknown", reason="missing")["command"])
     s.expect_delivered(event, source="kafka")
 

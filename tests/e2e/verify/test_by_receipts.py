@@ -1,8 +1,6 @@
 """`verify`, `trace` and `change-over` answer from receipts, with the role that `init` made."""
 
 import contextlib
-import json
-import socket
 
 import pytest
 
@@ -10,6 +8,7 @@ from support.rigs.matrix_setups import Setup
 from support.rigs.matrix_site import PATIENCE_S, KafkaDestination, Site
 from support.rigs.matrix_tables import POLLING_COLUMNS
 from support.rigs.relay import EXIT_CONFIGURATION
+from support.rigs.traced import as_the_page_asks
 from support.rigs.verify import EXIT_INCOMPLETE
 from support.servers.webhook_receiver import WebhookDestination, WebhookReceiver
 
@@ -36,14 +35,8 @@ def slip_past_the_stream(s, number):
     return id_of(s, number)
 
 
-def as_the_page_asks(s, **arguments):
-    with socket.socket(socket.AF_UNIX) as client:
-        client.settimeout(PATIENCE_S)
-        client.connect(s.relay.config["control"]["socket"])
-        request = {"v": 1, "command": "trace", "arguments": {**arguments, "search_table": True}}
-        client.sendall(json.dumps(request).encode() + b"\n")
-        result = json.loads(client.makefile(encoding="utf-8").readlines()[-1])["result"]
-    return result["pipelines"][0]["events"]
+def on_the_page(s, **arguments):
+    return as_the_page_asks(s.relay, **arguments, search_table=True)
 
 
 def test_each_row_gets_its_verdict_after_a_restart(hooked):
@@ -74,12 +67,12 @@ def test_each_row_gets_its_verdict_after_a_restart(hooked):
     for answers in (
         s.json("trace", sent),
         s.json("trace", "--key", s.events[5].key),
-        as_the_page_asks(s, id=sent),
-        as_the_page_asks(s, key=s.events[5].key),
+        on_the_page(s, id=sent),
+        on_the_page(s, key=s.events[5].key),
     ):
         assert sent in [each["id"] for each in answers]
         assert {(each["state"], each["reason"]) for each in answers} == {("delivered", "receipt")}
-    assert [each["state"] for each in as_the_page_asks(s, id=id_of(s, poison))] == ["dead_letter"]
+    assert [each["state"] for each in on_the_page(s, id=id_of(s, poison))] == ["dead_letter"]
     (answer,) = s.json("trace", missed, code=EXIT_INCOMPLETE)
     assert answer["reason"] == "missing" and "republish" in answer["command"]
 

@@ -52,9 +52,9 @@ inline Result<PolledTable> polled_table_of(const std::vector<ColumnTraits>& colu
 inline QueryResult polling_fact_rows(int backend_pid) {
   return {{"pid", "recovery", "may_mark", "has_index", "has_refused", "hides_rows", "may_note",
            "has_emit_message", "may_identify", "encoding", "database", "relative_schema",
-           "relative_table", "keeps_owners", "emit_deletes"},
+           "relative_table", "keeps_owners", "emit_deletes", "keeps_discards"},
           {{std::to_string(backend_pid), "f", "t", "t", "t", "f", "f", "f", "t", "UTF8", "db",
-            "public", "outbox", "f", "f"}}};
+            "public", "outbox", "f", "f", "f"}}};
 }
 
 /// The answer to PollingSql::take(). The row with the id n lies at (0,n).

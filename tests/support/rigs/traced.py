@@ -1,7 +1,9 @@
 """A set-up made by `init` whose events are written one by one and traced by their ids."""
 
 import contextlib
+import json
 import shlex
+import socket
 import uuid
 
 from support.cleanup import wait_until
@@ -11,6 +13,17 @@ from support.rigs.neighbours import outrider
 #: Every key and payload begins with this, and no output may have it.
 PRIVATE = "private"
 ILLEGAL_TOPIC = "no\ttopic"
+
+
+def as_the_page_asks(relay, **arguments):
+    """The events that the relay itself finds. The page sends it this same command."""
+    with socket.socket(socket.AF_UNIX) as client:
+        client.settimeout(PATIENCE_S)
+        client.connect(relay.config["control"]["socket"])
+        request = {"v": 1, "command": "trace", "arguments": arguments}
+        client.sendall(json.dumps(request).encode() + b"\n")
+        result = json.loads(client.makefile(encoding="utf-8").readlines()[-1])["result"]
+    return result["pipelines"][0]["events"]
 
 
 class TracedSite(Site):

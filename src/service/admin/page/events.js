@@ -5,7 +5,7 @@ const EVENTS_SHOWN = [6, 50, 500];
 const SEARCH_AGAIN_MS = 2000;
 const SEARCH_COST = 20;     // A search that is repeated takes one part in so many of the time.
 const STATES = { delivered: "good", in_flight: "watch", waiting: "watch", dead_letter: "act",
-                 filtered: "good", unknown: "unknown" };
+                 discarded: "watch", filtered: "good", unknown: "unknown" };
 const stateView = (state) => make("span", { class: "badge " + STATES[state] },
                                   `${MARKS[STATES[state]]} ${state.replace("_", " ")}`);
 

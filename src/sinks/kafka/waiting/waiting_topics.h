@@ -57,6 +57,10 @@ class WaitingTopics {
     const auto found = topics_.find(name);
     return found == topics_.end() ? nullptr : &found->second;
   }
+  Trouble error_of(std::string_view name) const {
+    const auto found = topics_.find(name);
+    return found == topics_.end() ? Trouble() : found->second.error;
+  }
   Topic& entry(std::string_view name) { return topics_[std::string(name)]; }
   void forget(std::string_view name) { topics_.erase(std::string(name)); }
 

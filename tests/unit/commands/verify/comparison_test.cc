@@ -27,10 +27,12 @@ class SharedId : public ::testing::Test {
   void record(const KafkaRecord& read) { ASSERT_TRUE(comparison_.add_record(read, {})); }
   std::vector<Found> finish() {
     std::vector<Found> found;
-    EXPECT_TRUE(comparison_.finish([&](const Row& each, const Mismatch& mismatch, bool dead) {
-      found.emplace_back(each.facts.write_order, mismatch.kind, dead);
+    const auto take = [&](const Row& each, const Mismatch& mismatch, const EventFacts& aside) {
+      found.emplace_back(each.facts.write_order, mismatch.kind,
+                         fate_of(aside) == Fate::dead_letter || fate_of(aside) == Fate::discarded);
       return Result<>();
-    }));
+    };
+    EXPECT_TRUE(comparison_.finish(take));
     return found;
   }
 
@@ -99,9 +101,17 @@ TEST_F(SharedId, WithoutAnIdTheContentIdentifiesAnEvent) {
 TEST_F(SharedId, ADeadLetterAccountsForOneRowOfItsOwnTable) {
   row(make("k", "a"));
   row(make("k", "b"));
-  ASSERT_TRUE(comparison_.add_dead_letter(0, "1"));
-  ASSERT_TRUE(comparison_.add_dead_letter(1, "1"));
+  ASSERT_TRUE(comparison_.add_set_aside(0, "1", {}));
+  ASSERT_TRUE(comparison_.add_set_aside(1, "1", {}));
   EXPECT_THAT(finish(), ElementsAre(Found(0, Kind::absent, true), Found(1, Kind::absent, false)));
+}
+
+TEST_F(SharedId, ADiscardAccountsForOneMoreRow) {
+  for (const char* value : {"a", "b", "c"}) row(make("k", value));
+  ASSERT_TRUE(comparison_.add_set_aside(0, "1", {SetAside::Kind::discard}));
+  ASSERT_TRUE(comparison_.add_set_aside(0, "1", {SetAside::Kind::letter}));
+  EXPECT_THAT(finish(), ElementsAre(Found(0, Kind::absent, true), Found(1, Kind::absent, true),
+                                    Found(2, Kind::absent, false)));
 }
 
 }  // namespace

@@ -85,5 +85,16 @@ TEST(Verdict, TheBacklogIsRecognisedAcrossTransactionIdWraparound) {
   EXPECT_EQ(status(20), Status::not_yet_relayed);
 }
 
+TEST(Verdict, ARowWithAReceiptOrADiscardIsNeverMissing) {
+  const TopicState topic{"t", std::vector<PartitionState>(1), std::nullopt};
+  const auto verdict = [&](const EventFacts& aside) {
+    return judge({}, Mismatch::Kind::absent, {.topic = &topic, .aside = aside});
+  };
+  EXPECT_EQ(verdict({}).status, Status::missing);
+  EXPECT_EQ(verdict({.receipt = EventFacts::Receipt::settled}).reason, Reason::not_in_topic);
+  EXPECT_EQ(verdict({.discarded = EventFacts::Discarded::yes}).status, Status::discarded);
+  EXPECT_EQ(verdict({.discarded = EventFacts::Discarded::perhaps}).status, Status::undecidable);
+}
+
 }  // namespace
 }  // namespace outrider::verify
