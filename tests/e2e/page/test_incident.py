@@ -89,6 +89,33 @@ def test_a_retry_that_is_refused_again_leaves_a_dead_letter(shop):
     assert retry_and_trace() == [["delivered"]] * 2
 
 
+@pytest.mark.parametrize("followers", [30, pytest.param(120_000, marks=pytest.mark.full)])
+def test_a_list_finds_the_refused_event_behind_any_number_of_followers(postgres, followers):
+    with webhook_shop(postgres, on_poison="park_key") as shop:
+        shop.configure({"dead_letters": {"automatic_retry": "off"}})
+        shop.restart()
+        first = shop.letter_of(shop.emit("17", "OrderPlaced", REFUSED))
+        other = shop.letter_of(shop.emit("18", "OrderPlaced", REFUSED))
+        shop.copy_letter(followers)
+        shop.sql(
+            "UPDATE outrider.dead_letters SET attempts = 0, reason = 'key_parked',"
+            " parked_key = '17' WHERE number > %s",
+            (other,),
+        )
+
+        def page(**arguments):
+            *rows, end = shop.command("dead-letters.list", limit=20, **arguments)[1]
+            return [each["row"] for each in rows], end["result"].get("next")
+
+        found, after = page(newest_first=True, without_followers=True)
+        while after:
+            more, after = page(newest_first=True, without_followers=True, after=after)
+            found += more
+        counts = [(each["number"], each.get("followers")) for each in found]
+        assert counts == [(other, None), (first, min(followers, 10_000))]
+        assert {each["behind"] for each in page(newest_first=True)[0]} == {first}
+
+
 def test_a_key_that_is_also_another_events_id_comes_first(shop, browser):
     shop.restart(admin_token=ADMIN)
     both = shop.emit("18", "OrderPlaced", REFUSED)

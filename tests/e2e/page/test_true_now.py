@@ -9,7 +9,9 @@ import re
 import pytest
 
 from support.cleanup import wait_until
+from support.proxies.outages import wait_status
 from support.rigs.control import command, obeyed, socket_in
+from support.rigs.incident import REFUSED, webhook_shop
 from support.rigs.pair import ADMIN, PATIENCE_S, TOO_LARGE, PairRig
 from support.rigs.relay import Relay
 from support.rigs.rig import merged
@@ -206,6 +208,25 @@ def test_outages_show_no_old_figure_as_live(refusing, browser):
     assert_fits(browser, "broker-down")
     r.kafka.thaw()
     browser.wait_text(line("test"), "✓ ready", PATIENCE_S)
+
+
+def test_polled_rows_are_not_counted_while_the_database_is_down(victim_postgres):
+    with webhook_shop(victim_postgres, source="polling") as shop:
+        shop.configure({"dead_letters": {"max_attempts": 1}})
+        shop.restart()
+        shop.emit("17", "OrderPlaced", REFUSED)
+
+        def wait_for(refused):
+            wait_status(
+                shop.relay, lambda now: now["dead_letters"]["refused"] == refused, "a count"
+            )
+
+        wait_for(1)
+        victim_postgres.stop("immediate")
+        wait_for(None)
+        victim_postgres.start()
+        shop.reconnect()
+        wait_for(1)
 
 
 def test_without_the_relay_an_action_fails_at_its_button_and_no_token_is_judged(rig, browser):

@@ -101,7 +101,8 @@ function listNote(p) {
 function drawLinks(root, p) {
   const others = lastStatus.pipelines.filter((each) => each !== p && letterSummary(each))
     .map((each) => [each.name, letterSummary(each)]);
-  const folded = isListable(p) && list.folds && list.letters.some((l) => l.followers > 0);
+  const folded = isListable(p) && list.folds &&
+    (p.dead_letters.by_reason.key_parked > 0 || list.letters.some((l) => l.followers));
   replace(root, "links", [others, folded], () => [
     ...(folded ? [button("List the events that wait", listFollowers, { id: "list-followers",
                          class: "link", "aria-label": "List the events that wait" })] : []),

@@ -186,7 +186,7 @@ function sinkPairs(p) {
   if (p.sink === "kafka") {
     return [["producer replaced", times(p.counters.producer_restarts)],
             ["in the Kafka client", !p.kafka || p.kafka.queue_records === null ? "not known"
-              : whole(p.kafka.queue_records) + " records"]];
+              : counted(p.kafka.queue_records, "record")]];
   }
   return !p.keyed ? [] : [
     [`not answered by ${sideName(p.sink)}`, whole(p.keyed.unanswered_records) + " records"],
@@ -211,7 +211,7 @@ function showLists(root, p) {
   const reasons = Object.entries(l.by_reason).map(([reason, n]) => `${n} ${reason}`).join(", ");
   put(root, "letters-summary", l.place === "none" ? "This pipeline keeps no dead letters."
     : l.place === "topic" ? `In a topic; ${whole(l.stored)} since the start.`
-    : l.in_table === null ? "The table cannot be read now. " + letterTrouble(p)
+    : l.in_table === null ? "Not known: " + (letterTrouble(p) || "the table is not counted yet")
     : p.mode === "polling" && l.refused > 0 ? `${whole(l.refused)} in the table.`
     : l.in_table === 0 ? "None in the table."
     : `${whole(l.in_table)} in the table (${reasons}), the oldest for ` +

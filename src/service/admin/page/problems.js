@@ -86,7 +86,8 @@ function letterProblems(p, run) {
   }
   const refused = refusedCount(p);
   const text = [refused > 0 && `${refused === 1 ? "One event was" : "These events were"} refused.`,
-    l.parked_keys > 0 && `Later events of ${counted(l.parked_keys, "key")} wait.`,
+    l.parked_keys > 0 && (l.parked_keys === 1 ? "One key is parked, so its"
+      : `${whole(l.parked_keys)} keys are parked, so their`) + " later events wait.",
     l.parked_keys === 0 && l.waiting > 0 && "Events wait in parked keys."];
   return [{ ...problem, text: text.filter(Boolean).join(" ") + (refused > 0 ? newest : ""),
     action: "Show them", subject: { pipeline: p.name },
