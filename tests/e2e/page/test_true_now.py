@@ -195,6 +195,7 @@ def test_outages_show_no_old_figure_as_live(refusing, browser):
     browser.wait_text("#overall", lambda text: text == "✖ not ready", 30)
     assert "too_large" not in browser.wait_text("#dead-letters", "cannot be listed now")
     assert "dead letter" not in browser.text("#problems") + browser.text(line("test"))
+    assert "lag 0 ms" not in browser.text(line("test"))
     keep(browser, "database-down")
     r.cluster.start()
     r.reconnect()

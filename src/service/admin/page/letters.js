@@ -89,7 +89,7 @@ function listNote(p) {
     return `They go to the topic ${l.topic}, which the relay does not read: read and resend them ` +
       "with a consumer. Only those in a table can be listed and retried here.";
   }
-  if (!l.ready) return "They can be listed once this relay runs the pipeline. " + l.trouble;
+  if (!l.ready) return "They cannot be listed yet: " + (l.trouble || "the pipeline does not run");
   const trouble = letterTrouble(p) || list.error;
   if (trouble) return "They cannot be listed now: " + clip(trouble, TEXT_CHARS);
   if (!list.loaded) return "Loading…";

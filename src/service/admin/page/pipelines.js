@@ -112,8 +112,9 @@ function showHead(root, p, problems) {
 }
 const retainedWal = (slot) =>
   slot?.exists ? bytes(slot.retained_bytes) + " of WAL retained" : "retained WAL not known";
-const lagWords = ({ unpublished_age: age }) =>
-  (age.upper_bound ? "at most " : "") + duration(age.ms / 1000);
+// A relay that is not connected does not hear of new rows.
+const lagWords = ({ unpublished_age: age, role }) => role === "none" && age.ms === 0 ? "not known"
+  : (age.upper_bound ? "at most " : "") + duration(age.ms / 1000);
 // A standby publishes nothing, and its rate of 0 is not the pipeline's.
 function briefFigures(p) {
   const now = histories.get(p.name)?.at(-1);
