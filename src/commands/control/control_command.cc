@@ -27,12 +27,25 @@ namespace {
 
 constexpr int kWatchMs = 1'000;
 
-Result<RelayConnection> ask_or_explain(const std::string& path, const CommandFlags& flags,
+std::string file_flag_of(const LoadRequest& request) {
+  const char* option = request.translate ? "--debezium " : "-c ";
+  return request.path ? option + shell_word(*request.path) : "";
+}
+
+/// The relay's advice names its file and the pipeline, but never an override.
+GivenFlags further_flags_of(const LoadRequest& request, const CommandFlags& flags) {
+  return {"", false, "", {}, request.sets, flags.socket};
+}
+
+Result<RelayConnection> ask_or_explain(const std::string& path, const LoadRequest& request,
+                                       const CommandFlags& flags,
                                        const ControlArguments& arguments) {
   Result<RelayConnection> line = RelayConnection::ask(path, flags.command, arguments);
   if (line || flags.command != "status") return line;
   if (const std::optional<JsonDom> note = read_exit_note(path)) {
-    std::fputs(exit_note_text(*note).c_str(), flags.json ? stderr : stdout);
+    const std::string text = AdvisedCommands(further_flags_of(request, flags))
+                                 .complete(exit_note_text(*note, file_flag_of(request)));
+    std::fputs(text.c_str(), flags.json ? stderr : stdout);
     std::fflush(stdout);
     line.error().hint = "the relay has exited on an error, and was not started again";
   }
@@ -67,9 +80,8 @@ Result<int> converse(const LoadRequest& request, const CommandFlags& flags) {
   OUTRIDER_TRY(const ControlArguments arguments, control_arguments(flags));
   OUTRIDER_TRY(const std::string path, control_socket_path(request, flags));
   OUTRIDER_TRY(confirm_discard(path, flags, arguments));
-  OUTRIDER_TRY(RelayConnection line, ask_or_explain(path, flags, arguments));
-  const char* file_option = request.translate ? "--debezium " : "-c ";
-  ControlText text(flags, request.path ? file_option + shell_word(*request.path) : "");
+  OUTRIDER_TRY(RelayConnection line, ask_or_explain(path, request, flags, arguments));
+  ControlText text(flags, file_flag_of(request), further_flags_of(request, flags));
   // From its first line on, the relay tells its progress itself.
   std::optional<ShownWait> shown(std::in_place, "waiting for the relay");
   while (true) {

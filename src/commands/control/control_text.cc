@@ -208,8 +208,8 @@ std::string letter_text(const JsonDom& letter, bool full) {
   return out + "payload:\n" + bytes_text(letter["value"], full) + "\n";
 }
 
-ControlText::ControlText(const CommandFlags& flags, std::string file_flag)
-    : flags_(flags), file_flag_(std::move(file_flag)) {}
+ControlText::ControlText(const CommandFlags& flags, std::string file_flag, GivenFlags further)
+    : flags_(flags), file_flag_(std::move(file_flag)), further_(std::move(further)) {}
 
 Result<std::optional<int>> ControlText::show(const std::string& line) {
   const auto members = JsonDom::parse(line).value_or(JsonDom()).members();
@@ -313,12 +313,12 @@ int ControlText::result(const JsonDom& tree) {
     return kExitOk;
   }
   if (flags_.command == "status") {
-    std::fputs(status_text(tree, file_flag_, !flags_.pipeline.empty()).c_str(), stdout);
+    std::fputs(further_.complete(status_text(tree, file_flag_)).c_str(), stdout);
     return kExitOk;
   }
   if (flags_.command.starts_with("gaps.")) {
     const auto text = flags_.command == "gaps.list" ? gap_list_text : accepted_gaps_text;
-    std::fputs(text(tree).c_str(), stdout);
+    std::fputs(further_.complete(text(tree)).c_str(), stdout);
     return kExitOk;
   }
   if (flags_.command == "skip") {

@@ -10,15 +10,18 @@
 #include <string>
 
 #include "base/json.h"
+#include "base/progress_line.h"
 #include "base/result.h"
 #include "commands/shared/relay/control_client.h"
-#include "base/progress_line.h"
+#include "commands/shared/terminal/advised_commands.h"
 
 namespace outrider {
 
 class ControlText {
  public:
-  explicit ControlText(const CommandFlags& flags, std::string file_flag = {});
+  /// `further` has the flags that the relay's advice cannot know.
+  explicit ControlText(const CommandFlags& flags, std::string file_flag = {},
+                       GivenFlags further = {});
 
   /// Show one line of the answer; after the last one the exit code. Error: what the relay said, or
   /// that the line makes no sense.
@@ -35,6 +38,7 @@ class ControlText {
 
   const CommandFlags flags_;
   const std::string file_flag_;
+  const AdvisedCommands further_;
   bool head_shown_ = false;
   bool reason_shown_ = false;
   ProgressLine progress_;

@@ -11,6 +11,7 @@
 #include "commands/control/reload_text.h"
 #include "commands/shared/relay/control_client.h"
 #include "commands/shared/terminal/shown_text.h"
+#include "core/model/remedy.h"
 #include "service/admin/health_words.h"
 
 namespace outrider {
@@ -89,6 +90,20 @@ std::string summary_rows(const JsonDom& pipeline) {
   return headline + status_row("reason", state_and_details(pipeline).second);
 }
 
+std::string standby_row(const JsonDom& has_standby) {
+  if (has_standby.kind() != JsonKind::boolean) return "";
+  return status_row("standby", has_standby.is_true() ? "another relay is ready to take over"
+                                                     : "none is ready to take over");
+}
+
+std::string cleanup_row(const JsonDom& cleanup) {
+  if (!cleanup.has("enabled")) return "";
+  const auto ms = static_cast<double>(cleanup["retention_ms"].as_uint64().value_or(0));
+  return status_row("clean-up", cleanup["enabled"].is_true()
+                                    ? "removes sent rows after " + duration_words(ms / 1e3)
+                                    : "off, so the relay removes no rows");
+}
+
 std::string source_rows(const JsonDom& pipeline) {
   const std::string slot = pipeline["slot"].text();
   const std::string role = pipeline["role"].text();
@@ -98,6 +113,7 @@ std::string source_rows(const JsonDom& pipeline) {
   std::erase(words, "");
   std::string out = status_row("role", join(words, ", "));
   out += status_row("active relay", pipeline["active_relay"].text());
+  out += standby_row(pipeline["has_standby"]);
   if (pipeline["paused_by_operator"].is_true()) {
     out += status_row("pause", pipeline["paused_for_all"].is_true()
                                    ? "for all relays, until outrider resume"
@@ -208,9 +224,23 @@ std::string stuck_event_rows(const JsonDom& event) {
                     "outrider skip");
 }
 
+/// Shows what the error of a stop says beyond its cause and its remedy, which stand above. The
+/// evidence of a lost slot is left to the log, since it is outdated once the slot is replaced.
+std::string stop_detail_row(const JsonDom& pipeline) {
+  const JsonDom fault = pipeline["fault"];
+  if (fault["slot_lost"].is_true()) return "";
+  std::string detail = pipeline["detail"].text();
+  detail = detail.substr(0, detail.find("; hint: "));
+  const std::string code = fault["code"].text();
+  const std::size_t code_bytes = code.empty() ? 0 : std::min(code.size() + 3, detail.size());
+  const bool repeats =
+      fault["cause"].text().find(detail.substr(0, detail.size() - code_bytes)) != detail.npos;
+  return repeats ? status_row("code", code) : status_row("detail", detail);
+}
+
 /// Formats a row for each component's current error, since the summary names only one cause.
 std::string trouble_rows(const JsonDom& pipeline) {
-  if (pipeline["stop_error"].has("message")) return status_row("detail", pipeline["detail"].text());
+  if (pipeline["stop_error"].has("message")) return stop_detail_row(pipeline);
   const auto row = [](std::string_view label, const JsonDom& trouble) {
     std::string text = trouble.text();
     if (text.size() > kTroubleBytesShown) {
@@ -272,6 +302,7 @@ std::string pipeline_rows(const JsonDom& pipeline) {
          gap_rows(pipeline["gaps"].elements(), pipeline["fault"]["remedy"].text()) +
          problem_rows(pipeline["table_problems"], "table problem", "table problems",
                       " in all; see outrider doctor") +
+         cleanup_row(pipeline["cleanup"]) +
          problem_rows(pipeline["cleanup_blocked"], "clean-up", "clean-up",
                       " causes in all; see outrider cleanup --dry-run") +
          notice_rows(pipeline["recent_transactions"]);
@@ -295,37 +326,35 @@ std::vector<JsonDom> by_urgency(const JsonDom& status) {
   return pipelines;
 }
 
-std::string flags_for_remedy(const JsonDom& pipeline, const std::string& file_flag,
-                             bool may_be_one_of_several) {
-  // The other remedies name their pipeline themselves.
-  const JsonDom fault = pipeline["fault"];
-  const bool advises_repair =
-      fault["events"].text() == "may_be_missing" || !fault["steps"].elements().empty();
-  if (!advises_repair || !may_be_one_of_several) return file_flag;
-  return file_flag + (file_flag.empty() ? "" : " ") + "--pipeline " +
-         shell_word(pipeline["name"].text());
+/// The relay completes only the commands about missing events.
+std::string file_flag_row(const JsonDom& pipeline, const std::string& file_flag) {
+  const std::string remedy = pipeline["fault"]["remedy"].text();
+  const auto count_in = [&remedy](std::string_view word) {
+    return (remedy.size() - replace_all(remedy, word, "").size()) / word.size();
+  };
+  std::size_t complete = 0;
+  completed_advice(remedy, [&complete](const std::string&) {
+    ++complete;
+    return std::string();
+  });
+  return count_in("outrider ") > complete ? status_row("add to commands", file_flag) : "";
 }
 
 }  // namespace
 
-std::string status_text(const JsonDom& status, const std::string& file_flag, bool is_filtered) {
-  const bool may_be_several = is_filtered || status["pipelines"].elements().size() > 1;
+std::string status_text(const JsonDom& status, const std::string& file_flag) {
   std::string out;
   for (const JsonDom& pipeline : by_urgency(status)) {
-    out += summary_rows(pipeline);
-    if (pipeline["fault"].has("remedy")) {
-      out += status_row("add to commands", flags_for_remedy(pipeline, file_flag, may_be_several));
-    }
-    out += pipeline_rows(pipeline);
+    out += summary_rows(pipeline) + file_flag_row(pipeline, file_flag) + pipeline_rows(pipeline);
   }
   out += fmt::format("outrider {}, process {}, up {} s\n", shown_text(status["version"].text()),
                      status["pid"].text(), status["uptime_s"].text());
   return out + config_file_text(status["config_file"]);
 }
 
-std::string exit_note_text(const JsonDom& note) {
-  return join(by_urgency(note), "", [](const JsonDom& pipeline) {
-    return summary_rows(pipeline) + status_row("detail", pipeline["detail"].text()) +
+std::string exit_note_text(const JsonDom& note, const std::string& file_flag) {
+  return join(by_urgency(note), "", [&file_flag](const JsonDom& pipeline) {
+    return summary_rows(pipeline) + file_flag_row(pipeline, file_flag) + stop_detail_row(pipeline) +
            status_row("as of", "the relay's exit; if you have mended this since, start the relay");
   });
 }

@@ -11,12 +11,11 @@
 namespace outrider {
 
 /// Formats the status JSON for display. `file_flag`, such as "-c FILE", is shown beside each remedy
-/// that names a command.
-std::string status_text(const JsonDom& status, const std::string& file_flag = {},
-                        bool is_filtered = false);
+/// whose command lacks it.
+std::string status_text(const JsonDom& status, const std::string& file_flag = {});
 
 /// Formats the report that a relay leaves when it exits with an error (daemon/exit_note.h).
 /// `outrider status` shows it in place of the live status.
-std::string exit_note_text(const JsonDom& note);
+std::string exit_note_text(const JsonDom& note, const std::string& file_flag = {});
 
 }  // namespace outrider

@@ -5,10 +5,11 @@
 
 #include "commands/doctor/doctor_input.h"
 #include "commands/shared/database/checkpoint_place.h"
-#include "core/model/remedy.h"
+#include "core/model/slot_loss.h"
 #include "core/ports/table_recovery.h"
 #include "core/relay/recovery_rule.h"
 #include "core/relay/slot_judge.h"
+#include "postgres/checkpoints/checkpoint_contents.h"
 #include "postgres/checkpoints/checkpoint_sql.h"
 #include "service/pipeline/pipeline.h"
 
@@ -41,7 +42,9 @@ Result<SlotVerdict> judge_start(const DoctorInput& in, std::optional<StoredPosit
   } else if (in.trial.finding == SlotTrial::Finding::cuts_transactions && fork.is_valid()) {
     start.cut_at = start.slot_confirmed_lsn;
   }
-  return judge_slot(in.identity, start, stored, policy, fork);
+  const bool replaces_lost =
+      in.recovery.notes_lost_slot || (stored && LostSlot::of(*stored).note != LostSlot::Note::none);
+  return judge_slot(in.identity, start, stored, policy, fork, replaces_lost);
 }
 
 /// What a starting relay will know, if it is one that recovers.
@@ -75,16 +78,21 @@ Outcome judge_lost_slot(const DoctorInput& in, const RecoveryRule::Facts& facts,
       std::string("the relay sends those rows by itself; if it has stopped, ") + kRepairAdvice);
 }
 
+std::optional<StoredPosition> known_position(const DoctorInput& in) {
+  const std::optional<RecoveryRule::Facts> facts = recovery_facts(in);
+  return facts ? RecoveryRule::known_position(*facts) : *in.checkpoint;
+}
+
 Outcome checkpoint_fits(const DoctorInput& in) {
   if (!in.checkpoint) return failed(in.checkpoint.error());
   if (!in.wal_end.is_valid()) return skipped("not checked: no replication connection (check 14)");
-  const std::optional<RecoveryRule::Facts> facts = recovery_facts(in);
-  const std::optional<StoredPosition> known =
-      facts ? RecoveryRule::known_position(*facts) : *in.checkpoint;
+  const std::optional<StoredPosition> known = known_position(in);
   if (!in.server.slot && !known && !makes_slot(in.pipeline.source)) return skipped(kNoSlot);
   const Result<SlotVerdict> verdict = judge_start(in, known);
-  if (!verdict && verdict.error().cause == ErrorCause::slot_lost && facts) {
-    return judge_lost_slot(in, *facts, verdict.error());
+  if (!verdict && verdict.error().cause == ErrorCause::slot_lost) {
+    const Error loss = with_checkpoint(in, verdict.error());
+    const std::optional<RecoveryRule::Facts> facts = recovery_facts(in);
+    return facts ? judge_lost_slot(in, *facts, loss) : failed(loss);
   }
   if (!verdict) return failed(verdict.error());
   if (!verdict->warnings.empty()) return as_warning(failed(verdict->warnings.back()));
@@ -98,6 +106,21 @@ constexpr std::array kCheckpointRows = {
 };
 
 }  // namespace
+
+Error with_checkpoint(const DoctorInput& in, Error loss) {
+  const std::optional<StoredPosition> stored = in.checkpoint.value_or(std::nullopt);
+  if (!stored) return loss;
+  return with_record(std::move(loss), {CheckpointContents::of(stored).delivered_until,
+                                       LostSlot::of(*stored).kind.empty()});
+}
+
+bool tells_of_incident(const DoctorInput& in) {
+  if (!in.has_server() || !in.checkpoint || !in.wal_end.is_valid()) return false;
+  if (in.server.slot && in.server.slot->is_invalidated()) return true;
+  if (!CheckpointContents::of(*in.checkpoint).gaps.empty()) return true;
+  const Result<SlotVerdict> verdict = judge_start(in, known_position(in));
+  return verdict ? verdict->has_gap() : verdict.error().cause == ErrorCause::slot_lost;
+}
 
 void read_checkpoint_table(DoctorInput& in) {
   if (uses_checkpoint_table(in.pipeline) && in.has_server()) {

@@ -43,7 +43,7 @@ Result<std::vector<PipelineConfig>> chosen(const ConfigReport& report, const std
 
 }  // namespace
 
-int doctor_command(const LoadRequest& request, const DoctorFlags& flags) {
+int doctor_command(const LoadRequest& request, const GivenFlags& given, const DoctorFlags& flags) {
   if (flags.list) {
     std::fputs(doctor_list().c_str(), stdout);
     return kExitOk;
@@ -71,7 +71,9 @@ int doctor_command(const LoadRequest& request, const DoctorFlags& flags) {
     }
     input.numbered_before = numbered;
     numbered.insert(numbered.end(), input.numbered.begin(), input.numbered.end());
-    const std::vector<Check> checks = judge_all(input);
+    std::vector<Check> checks = judge_all(input);
+    const AdvisedCommands advice(given, report->loaded.config, pipeline);
+    for (Check& check : checks) check.outcome.fix.note = advice.complete(check.outcome.fix.note);
     const bool all = flags.all || flags.test_event;
     const std::string text = flags.json ? doctor_json(pipeline.name, checks)
                                         : doctor_text(pipeline.name, checks, all);

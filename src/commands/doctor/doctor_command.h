@@ -7,12 +7,13 @@
 
 #include "commands/doctor/doctor_reader.h"
 #include "commands/shared/flags/command_line.h"
+#include "commands/shared/terminal/advised_commands.h"
 #include "config/load.h"
 
 namespace outrider {
 
 /// Prints the report; returns the exit code.
-int doctor_command(const LoadRequest& request, const DoctorFlags& flags);
+int doctor_command(const LoadRequest& request, const GivenFlags& given, const DoctorFlags& flags);
 
 /// Adds the command, with its flags and help, to the command line.
 void add_doctor(CLI::App& app, CommandLine& line);

@@ -21,7 +21,9 @@ void add_doctor(CLI::App& app, CommandLine& line) {
       "Changes nothing on any server, and sends an event only with --test-event.\n"
       "Exit code 0: nothing failed (there may be warnings). 1: a check failed; each says what to\n"
       "run. 78: the configuration cannot be read at all.\n");
-  doctor->callback([&line, &flags] { line.code = doctor_command(request_of(line.flags), flags); });
+  doctor->callback([&line, &flags] {
+    line.code = doctor_command(request_of(line.flags), given_flags_of(line.flags), flags);
+  });
 }
 
 }  // namespace outrider

@@ -64,6 +64,7 @@ struct DoctorReceipts {
 struct DoctorRecovery {
   std::vector<PagedTable> tables;
   std::int64_t stranded_letters = 0;
+  bool notes_lost_slot = false;  ///< The receipts say that a relay replaces the slot.
   /// If missed rows are sent, unless a relay reads the slot and keeps its receipts.
   std::optional<RecoveryForecast> forecast;
   /// Whether the newest sent rows are gone, for each table whose receipts can tell.
@@ -171,6 +172,11 @@ Outcome check_spills(const DoctorInput& in);
 
 /// Check 47 (doctor_matches.cc).
 Outcome check_matches(const DoctorInput& in);
+
+/// Adds to the error of a lost slot what the checkpoint knows (doctor_checkpoints.cc).
+Error with_checkpoint(const DoctorInput& in, Error loss);
+/// Whether check 33, 69 or 110 tells of missing events, so that no other check need advise on them.
+bool tells_of_incident(const DoctorInput& in);
 
 /// Checks 48 and 49 (doctor_access.cc).
 Outcome check_grants(const DoctorInput& in);

@@ -1,5 +1,6 @@
 // Checks 30 to 51: the slot, its plugin, publication, outbox tables and the place of dead letters.
 #include <array>
+#include <functional>
 #include <utility>
 
 #include "base/text.h"
@@ -123,7 +124,9 @@ Outcome slot_health(const DoctorInput& in) {
     facts.in_recovery = facts.slot->temporary = false;
     const Case known{facts, in.pipeline.source, in.pipeline.outbox, in.pipeline.route};
     Outcome outcome{Verdict::fail, in.slot_name() + " was invalidated by the server"};
-    if (auto judged = check_slot(known); !judged) outcome.found = judged.error().message;
+    if (auto judged = check_slot(known); !judged) {
+      outcome.found = with_checkpoint(in, judged.error()).message;
+    }
     if (in.checkpoint && *in.checkpoint) return failed(outcome.found, kRepairAdvice);
     const Plugin plugin = slot.plugin == "wal2json" ? Plugin::wal2json : Plugin::pgoutput;
     outcome.fix = {FixKind::sql,
@@ -334,6 +337,8 @@ Outcome events_arrive(const DoctorInput& in) {
   std::vector<Error> warnings = event_warnings(in.known());
   if (in.emit.outdated) warnings.push_back(*in.emit.outdated);
   warnings.insert(warnings.end(), in.overlooked.begin(), in.overlooked.end());
+  // The rows from before a replaced slot belong to that incident, which has its own next step.
+  if (tells_of_incident(in)) std::erase_if(warnings, std::mem_fn(&Error::events_may_be_missing));
   if (std::optional<Error> unsent = unsent_header_column(in)) warnings.push_back(*unsent);
   for (const MovingKey& key : in.more.moving_keys) warnings.push_back(sent_twice(key));
   if (warnings.empty()) {

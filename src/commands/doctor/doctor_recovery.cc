@@ -9,6 +9,7 @@
 #include "commands/shared/database/admin_session.h"
 #include "commands/shared/losses/stranded_letters.h"
 #include "formats/debezium/outbox_columns.h"
+#include "postgres/receipts/position_sql.h"
 #include "postgres/snapshot/row_order.h"
 #include "service/pipeline/pipeline.h"
 
@@ -88,6 +89,11 @@ Result<> read_recovery_facts(SqlSession& session, DoctorInput& in) {
   if (const auto letters = StrandedLetters::find(session, in.pipeline, here, "");
       letters && !here.system_id.empty()) {
     in.recovery.stranded_letters = letters->letters();
+  }
+  if (in.receipts.state.is_registered) {
+    const auto rows = session.query(load_position_sql(in.pipeline.source.slot, false));
+    const std::optional<LostSlot> stored = rows ? LostSlot::take(*rows) : std::nullopt;
+    in.recovery.notes_lost_slot = stored && stored->note != LostSlot::Note::none;
   }
   // Without a forecast, check 69 fails for a lost slot, and promises no recovery.
   static_cast<void>(read_forecast(session, in, here.system_id));

@@ -59,7 +59,14 @@ Outcome running_relay(const DoctorInput& in) {
                                  : "no relay is running at control.socket");
   }
   const JsonDom& pipeline = *relay.pipeline;
-  const std::string message = shown_text(pipeline["message"].text());
+  std::string message = shown_text(pipeline["message"].text());
+  const JsonDom fault = pipeline["fault"];
+  // Those checks tell of the incident as it is now, so it is told once.
+  if (fault["state"].text() == "gaps") {
+    message = message.substr(0, message.find(": ")) + " (check 110)";
+  } else if (fault["slot_lost"].is_true() && tells_of_incident(in)) {
+    message = message.substr(0, message.find(": ")) + ", because of its slot (see below)";
+  }
   // If the relay exited with an error, only warn: doctor's other checks show whether it persists.
   if (!relay.running) return {Verdict::warn, "no relay is running; the last one said: " + message};
   if (!pipeline["ready"].is_true()) return {Verdict::fail, message};

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <string_view>
 
 #include "base/json.h"
 #include "base/text.h"
@@ -47,8 +48,18 @@ const char* place(FixKind kind) {
   return "";
 }
 
-std::string wrapped(const std::string& text, std::size_t column) {
-  return wrap_words(text, column, kIndent, kWidth);
+/// A quoted command stays on one line, so that it can be copied.
+std::string wrapped(std::string text, std::size_t column) {
+  constexpr char kBinding = '\x1f';
+  constexpr std::string_view kOpening = "\"outrider ";
+  for (std::size_t at = text.find(kOpening); at != text.npos; at = text.find(kOpening, at)) {
+    for (++at; at < text.size() && text[at] != '"'; ++at) {
+      if (text[at] == ' ') text[at] = kBinding;
+    }
+  }
+  text = wrap_words(text, column, kIndent, kWidth);
+  std::ranges::replace(text, kBinding, ' ');
+  return text;
 }
 
 /// A command is never broken up, so that it can be copied as it stands.

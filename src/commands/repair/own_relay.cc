@@ -79,6 +79,13 @@ Result<RepublishProgress> OwnRelay::republish_missing(const MissingRows& rows) {
   return run_republish(*republish, activity_, timeout_);
 }
 
+Result<> OwnRelay::await_decision(const std::vector<Gap>& gaps, Gap::Decision decision) {
+  OUTRIDER_TRY(await_stream());
+  for (const Gap& gap : gaps) pipeline_->gaps()->await_decision(gap.number, decision);
+  OUTRIDER_TRY(await_stream());  // That is once the checkpoint has them.
+  return {};
+}
+
 std::uint64_t OwnRelay::recovered_rows() const {
   const RecoverySource* const recovery = pipeline_->recovery();
   return recovery != nullptr ? recovery->status().all_rows : 0;

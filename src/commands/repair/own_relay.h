@@ -26,6 +26,7 @@ class OwnRelay final : public RepairRelay {
   std::uint64_t recovered_rows() const override;
   std::uint64_t dead_letters() const override;
   Result<State> await_stream() override;
+  Result<> await_decision(const std::vector<Gap>& gaps, Gap::Decision decision) override;
   Result<RepublishProgress> republish_missing(const MissingRows& rows) override;
 
  private:

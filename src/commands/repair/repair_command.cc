@@ -85,6 +85,7 @@ class PipelineRepair {
     if (!flags_.apply) return finish_plan();
     OUTRIDER_TRY(const GapFiller::Outcome outcome, filler_for(running_).fill_late());
     activity_.clear_progress();
+    OUTRIDER_TRY(running_.await_decision(outcome.gaps, text_.decision_on(outcome.late_batches)));
     return text_.print_end(outcome.gaps, outcome.late_batches);
   }
 
@@ -97,7 +98,7 @@ class PipelineRepair {
       return text_.ask(*question, found_);
     }
     if (!damage.has_begun && damage.slot_loss.empty()) return RepairText::print_never_begun();
-    RepairText::print_slot_loss(damage.slot_loss);
+    RepairText::print_slot_loss(damage.slot_diagnosis);
     if (flags_.apply) {
       OUTRIDER_TRY(const bool is_made,
                    make_missing_slot(*session_, config_, here_, damage, activity_, timeout_));
@@ -222,7 +223,9 @@ class PipelineRepair {
       OUTRIDER_TRY(own.catch_up());
       activity_.clear_progress();
       text_.print_recovery(own.recovered_rows(), own.dead_letters());
-      return filler.fill_late();
+      OUTRIDER_TRY(GapFiller::Outcome filled, filler.fill_late());
+      OUTRIDER_TRY(own.await_decision(filled.gaps, text_.decision_on(filled.late_batches)));
+      return filled;
     };
     const Result<GapFiller::Outcome> outcome = work();
     activity_.begin("stopping that relay once its events in flight are acknowledged");
@@ -233,6 +236,7 @@ class PipelineRepair {
     // A relay that was started meanwhile is still a standby, and takes the slot by itself.
     const Presence presence = running_.await_presence().value_or(Presence::streaming);
     if (presence == Presence::failed) OUTRIDER_TRY(running_.restart());
+    if (presence == Presence::absent) running_.forget_exit();
     RepairText::print_relay(presence != Presence::absent);
     return text_.print_end(outcome->gaps, outcome->late_batches);
   }

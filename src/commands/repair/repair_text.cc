@@ -35,6 +35,11 @@ bool has_damage(const RepairFindings& found) {
   return !found.slot_loss.empty() || !found.gaps.empty();
 }
 
+/// Whether a repair has already sent all that it can, and has asked for a decision.
+bool only_awaits_decision(const RepairFindings& found) {
+  return found.slot_loss.empty() && found.unsent.empty() && has_only_rewrites(found.gaps);
+}
+
 std::string planned_order(const RepairFindings& found, const RepairPlan& plan) {
   switch (plan.order) {
     case RepairPlan::Order::recovery:
@@ -165,6 +170,7 @@ void RepairText::print_plan(const RepairFindings& found, const RepairPlan& plan)
   }
   if (!found.departures.clause().empty()) print_repair_line("found", found.departures.clause());
   print_gap_lines("found", found.gaps);
+  if (!flags_.apply && only_awaits_decision(found)) return;
   if (found.damage.skips_commits) print_repair_line("first", kSnapshotAdvice);
   print_planned_rows(found, plan);
   print_repair_line("order", planned_order(found, plan));
@@ -183,6 +189,7 @@ void RepairText::print_older_rows(const UnsentRows& older, const RepairPlan& pla
 
 ExitCode RepairText::print_end_of_plan(const RepairFindings& found, const UnsentRows& older) const {
   const std::string apply = apply_command(flags_.allow, flags_.resume);
+  if (only_awaits_decision(found) && older.empty()) return ask_about_gaps(found.gaps, {});
   if (has_damage(found)) {
     fmt::print("\nNothing was changed. To do this, run it again with --apply: {}\n", apply);
     return kExitIncomplete;
@@ -357,6 +364,14 @@ ExitCode RepairText::print_end(const std::vector<Gap>& open_gaps,
     return kExitOk;
   }
   print_gap_lines("still open", open_gaps);
+  return ask_about_gaps(open_gaps, late);
+}
+
+Gap::Decision RepairText::decision_on(const std::vector<SentBatch>& late) const {
+  return advice_on_all(late).empty() ? Gap::Decision::rewrite : Gap::Decision::withheld;
+}
+
+std::vector<std::string> RepairText::advice_on_all(const std::vector<SentBatch>& late) const {
   std::vector<std::string> unsent;
   for (const SentBatch& sent : late) {
     if (sent.result.refused > 0) {
@@ -367,8 +382,14 @@ ExitCode RepairText::print_end(const std::vector<Gap>& open_gaps,
     }
     if (std::string advice = advice_on_unsent(sent); !advice.empty()) unsent.push_back(advice);
   }
+  return unsent;
+}
+
+ExitCode RepairText::ask_about_gaps(const std::vector<Gap>& gaps,
+                                    const std::vector<SentBatch>& late) const {
+  const std::vector<std::string> unsent = advice_on_all(late);
   AdvisedCommands::Words accept = {"gaps", "accept"};
-  for (const Gap& gap : open_gaps) {
+  for (const Gap& gap : gaps) {
     accept.insert(accept.end(), {"--number", std::to_string(gap.number)});
   }
   const char* const all_sent =

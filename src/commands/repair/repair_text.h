@@ -42,11 +42,15 @@ class RepairText {
   static void print_sent(const SentBatch& sent);
   void print_recovery(std::uint64_t rows, std::uint64_t dead_letters) const;
   static void print_relay(bool is_running);
+  /// Which decision print_end() asks for, if gaps stay open.
+  Gap::Decision decision_on(const std::vector<SentBatch>& late) const;
   ExitCode print_end(const std::vector<Gap>& open_gaps, const std::vector<SentBatch>& late) const;
 
  private:
   std::string apply_command(const std::string& allow, bool resumes) const;
   ExitCode ask_order_or_repeats(const std::string& why) const;
+  ExitCode ask_about_gaps(const std::vector<Gap>& gaps, const std::vector<SentBatch>& late) const;
+  std::vector<std::string> advice_on_all(const std::vector<SentBatch>& late) const;
   std::string advice_on_unsent(const SentBatch& sent) const;
   std::string advice_on_unproven(const SentBatch& sent) const;
 

@@ -6,7 +6,8 @@
 #include "commands/shared/database/admin_session.h"
 #include "commands/shared/relay/control_client.h"
 #include "commands/shared/terminal/shown_text.h"
-#include "config/time_argument.h"
+#include "service/admin/gap_words.h"
+#include "service/daemon/exit_note.h"
 
 namespace outrider {
 namespace {
@@ -14,19 +15,6 @@ namespace {
 constexpr std::chrono::milliseconds kStatusPollInterval{200};
 /// Another instance of a service holds the slot briefly whenever it tries its pipeline again.
 constexpr std::chrono::seconds kOtherInstancePatience{10};
-
-Gap gap_from_status(const JsonDom& json, WallTime now) {
-  return {.number = parse_number(json["number"].text()).value_or(0),
-          .kind = json["kind"].text() == "missing" ? Gap::Kind::missing : Gap::Kind::possible,
-          .table = json["table"].text(),
-          .from = parse_time(json["from"].text(), now).value_or(WallTime()),
-          .until = parse_time(json["until"].text(), now).value_or(now),
-          .found_at = parse_time(json["found_at"].text(), now).value_or(now),
-          .rows = parse_number(json["rows"].text()).value_or(0),
-          .cause = json["cause"].text(),
-          .rows_may_be_gone = json["rows_may_be_gone"].is_true(),
-          .is_accepted = json["accepted"].is_true()};
-}
 
 SearchReport search_report_of(const JsonDom& json) {
   SearchReport search{json["compared"].as_uint64().value_or(0), json["at_server"].is_true()};
@@ -92,6 +80,19 @@ Result<RunningRelay::Presence> RunningRelay::await_presence() {
 Result<> RunningRelay::restart() {
   OUTRIDER_TRY(query_relay(socket_, "restart", {{"pipeline", {pipeline_.name}}}, MonoTime::max()));
   OUTRIDER_TRY(await_stream());
+  return {};
+}
+
+void RunningRelay::forget_exit() const {
+  if (!socket_.empty()) drop_from_exit_note(socket_, pipeline_.name);
+}
+
+Result<> RunningRelay::await_decision(const std::vector<Gap>& gaps, Gap::Decision decision) {
+  if (gaps.empty()) return {};
+  ControlArguments arguments = {{"pipeline", {pipeline_.name}},
+                                {"decision", {to_string(decision)}}};
+  for (const Gap& gap : gaps) arguments["number"].push_back(std::to_string(gap.number));
+  OUTRIDER_TRY(query_relay(socket_, "repair.ask", arguments, MonoTime::max()));
   return {};
 }
 

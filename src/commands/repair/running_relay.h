@@ -29,8 +29,11 @@ class RunningRelay final : public SlotHolder {
   Result<Presence> await_presence();
   /// Starts the pipeline again in a process that has outlived its failure.
   Result<> restart();
+  /// Ends the report of a relay that has exited, whose advice would be to repair again.
+  void forget_exit() const;
 
   Result<State> await_stream() override;
+  Result<> await_decision(const std::vector<Gap>& gaps, Gap::Decision decision) override;
   Result<RepublishProgress> republish_missing(const MissingRows& rows) override;
 
   const std::string& socket() const { return socket_; }

@@ -31,6 +31,9 @@ class ServiceRelay final : public RepairRelay {
   std::uint64_t recovered_rows() const override;
   std::uint64_t dead_letters() const override;
   Result<State> await_stream() override;
+  Result<> await_decision(const std::vector<Gap>& gaps, Gap::Decision decision) override {
+    return service_.await_decision(gaps, decision);
+  }
   Result<RepublishProgress> republish_missing(const MissingRows& rows) override {
     return service_.republish_missing(rows);
   }

@@ -28,6 +28,8 @@ class SlotHolder {
   };
   /// Waits until the relay streams, and is in no recovery.
   virtual Result<State> await_stream() = 0;
+  /// Records in the gaps that they wait for the operator, so that nothing advises another repair.
+  virtual Result<> await_decision(const std::vector<Gap>& gaps, Gap::Decision decision) = 0;
 
   struct MissingRows {
     bool only_counts = false;

@@ -1,18 +1,18 @@
-// The remedy for events that are or may be missing, as every message gives it.
+// The next step for events that are or may be missing, as every message gives it.
 //
 // No message chooses how rows are sent. `outrider repair` does that, since only it sees the slot,
-// the receipts and the sink together. Pure.
+// the receipts and the sink together. A command stands in double quotes and without the flags that
+// lead to its pipeline, which whoever shows it adds by completed_advice(). Pure.
 #pragma once
 
-#include <cstdint>
+#include <cstddef>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace outrider {
 
-inline constexpr char kRepairAdvice[] =
-    "run \"outrider repair --apply\" to send the missed rows that the outbox still has (without "
-    "--apply it only shows its plan)";
+inline constexpr char kRepairAdvice[] = "send the missed rows with \"outrider repair --apply\"";
 inline constexpr char kCommitsSkippedCode[] = "COMMITS_SKIPPED";
 /// Comes before kRepairAdvice for that code, because a repair moves the slot past those commits.
 inline constexpr char kSnapshotAdvice[] =
@@ -32,18 +32,26 @@ struct Remedy {
   std::vector<RemedyStep> steps = {};
 };
 
-inline Remedy lost_slot_remedy() {
-  return {kRepairAdvice, {{"Send the missed rows", {"repair", "--apply"}}}};
-}
+inline RemedyStep repair_step() { return {"Send the missed rows", {"repair", "--apply"}}; }
 
-/// `are_rows_gone`: the gap is known to have no row left in the outbox.
-inline Remedy open_gap_remedy(std::int64_t number, bool are_rows_gone) {
-  const std::string name = std::to_string(number);
-  Remedy remedy =
-      are_rows_gone ? Remedy{"write these events again, as from a backup"} : lost_slot_remedy();
-  remedy.text += "; \"outrider gaps accept --number " + name + "\" gives up what is still missing";
-  remedy.steps.push_back({"Give the events up", {"gaps", "accept", "--number", name}, true});
-  return remedy;
+/// Adds flags to each quoted command of `text` that deals with missing events. `flags_of` gets the
+/// command's first word, and returns its flags, each after a blank.
+template <typename FlagsOf>
+std::string completed_advice(std::string text, FlagsOf flags_of) {
+  constexpr std::string_view kOpening = "\"outrider ";
+  for (std::size_t at = text.find(kOpening); at != text.npos; at = text.find(kOpening, at + 1)) {
+    const std::size_t words = at + kOpening.size();
+    at = text.find('"', words);
+    if (at == text.npos) break;
+    const std::string command = text.substr(words, text.find_first_of(" \"", words) - words);
+    if (command == "repair" || command == "gaps" || command == "adopt" ||
+        command == "forget-position") {
+      const std::string flags = flags_of(command);
+      text.insert(at, flags);
+      at += flags.size();
+    }
+  }
+  return text;
 }
 
 }  // namespace outrider

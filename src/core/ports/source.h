@@ -88,6 +88,8 @@ class SlotHandshake {
   virtual bool plan_slot_like(const StoredPosition& /*stored*/) { return false; }
   /// Whether a relay has noted in this checkpoint that it replaces the lost slot.
   virtual bool notes_lost_slot(const StoredPosition& /*stored*/) const { return false; }
+  /// Whether this checkpoint lacks the slot's kind, which `teardown` removes.
+  virtual bool may_be_torn_down(const StoredPosition& /*stored*/) const { return false; }
   virtual bool has_open_gap(const StoredPosition& /*stored*/) const { return false; }
   /// Returns the catalog text of a checkpoint that announces a snapshot from a new slot. The gaps
   /// and the note of a lost slot are kept from `former`; `was_lost` adds such a note.

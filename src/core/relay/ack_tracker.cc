@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
-#include "core/model/remedy.h"
+#include "core/model/slot_loss.h"
 
 namespace outrider {
 namespace {
@@ -24,13 +24,8 @@ Result<> AckTracker::stream_started(Lsn flushed, const char* sink_name) {
   }
   if (flushed > flushed_lsn_) {
     return fail(with_lost_slot(
-        {ErrorKind::fatal,
-         "the slot's confirmed position is " + flushed.to_string() +
-             ", ahead of this relay's own " + flushed_lsn_.to_string(),
-         std::string("somebody else advanced the slot; rows between the two positions may be "
-                     "missing in ") +
-             sink_name + "; " + kRepairAdvice,
-         "SLOT_ADVANCED"}));
+        {ErrorKind::fatal, "somebody else advanced the slot", kRepairAdvice, "SLOT_ADVANCED"},
+        "; " + missed_commits_clause(flushed_lsn_, flushed, sink_name)));
   }
   return {};
 }

@@ -42,13 +42,17 @@ Result<> RecoveryRule::may_replace_slot(const Trouble& sink, bool has_in_flight,
                                         MonoTime now) {
   const bool is_patient = time_since(missing_since_, now) <
                           (has_in_flight ? kRefusingSinkPatience : policy_.reconnect_time);
-  const char* const hint = "wait: the missed rows are then sent from the table";
+  const auto wait = [](ErrorSide side, const char* when) {
+    const Error error = transient(std::string("the slot is lost, and a new one is made ") + when,
+                                  "wait: the missed rows are then sent from the table");
+    return fail(caused_by(ErrorCause::slot_lost, on_side(side, error)));
+  };
   if (sink && sink->side != ErrorSide::checkpoints && (is_outage(*sink) || is_patient)) {
     sink_up_since_.reset();
-    return fail(transient("the slot is lost, and a new one is made when the sink is back", hint));
+    return wait(ErrorSide::sink, "when the sink is back");
   }
   if (defers && time_since(sink_up_since_, now) < policy_.reconnect_time) {
-    return fail(transient("the slot is lost, and a new one is made in a moment", hint));
+    return wait(ErrorSide::database, "in a moment");
   }
   return {};
 }
@@ -68,7 +72,8 @@ Result<RecoveryRule::Decision> RecoveryRule::find_gap(const Facts& facts) const 
   strict.on_slot_lost = OnSlotLost::stop;
   StreamStart start = facts.start;
   start.created = false;
-  Result<SlotVerdict> verdict = judge_slot(facts.identity, start, known, strict, facts.fork);
+  Result<SlotVerdict> verdict = judge_slot(facts.identity, start, known, strict, facts.fork,
+                                           facts.replaces_lost || facts.start.created);
   if (verdict || !known) return Decision();
   if (verdict.error().cause != ErrorCause::slot_lost) return fail(std::move(verdict).error());
   return Decision{.gap_from = known->flushed, .loss = std::move(verdict).error()};

@@ -39,6 +39,7 @@ class RecoveryRule {
     Lsn receipts_position;
     std::string obstacle;  ///< See TableRecovery.
     bool has_late_rows = false;
+    bool replaces_lost = false;  ///< See judge_slot().
   };
 
   struct Decision {

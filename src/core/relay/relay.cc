@@ -192,7 +192,7 @@ void Relay::enter(Phase phase) {
 }
 
 void Relay::stop_with(Error error, Now now) {
-  tenure_->handshake.add_gap_time(error);
+  tenure_->handshake.add_loss_record(error);
   if (!shutdown_.error()) {
     observer_.on_stop_reason(error);
   }
@@ -567,7 +567,10 @@ void Relay::advance_stop(Now now) {
     return;
   }
   // The checkpoint of an invalidated slot is loaded only to record the gap.
-  if (Error* const error = shutdown_.amend_error()) tenure_->handshake.add_gap_time(*error);
+  if (Error* const error = shutdown_.amend_error();
+      error != nullptr && tenure_->handshake.add_loss_record(*error)) {
+    observer_.on_slot_verdict(false, {transient(error->headline())});
+  }
   if (shutdown_.timed_out(now.mono)) {
     source_.close();
     enter(Phase::stopped);

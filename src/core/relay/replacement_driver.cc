@@ -3,7 +3,6 @@
 #include <string>
 #include <utility>
 
-#include "core/model/remedy.h"
 #include "core/ports/slot_replacement.h"
 
 namespace outrider {
@@ -15,8 +14,6 @@ void tell_of_new_slot(Error& loss, Lsn new_slot) {
   const std::string words = "a new slot keeps later events, and retains WAL until a relay reads it";
   loss.summary = loss.headline() + "; " + words;
   loss.message += "; the gap ends at " + new_slot.to_string() + ", where " + words;
-  loss.hint = std::string("do not drop that slot; ") + kRepairAdvice;
-  loss.fix.clear();  // It belongs to the former hint.
 }
 
 }  // namespace

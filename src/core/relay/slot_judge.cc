@@ -5,7 +5,7 @@
 #include "base/text.h"
 #include "base/timestamp_text.h"
 #include "core/checkpoint/recovery_progress.h"
-#include "core/model/remedy.h"
+#include "core/model/slot_loss.h"
 
 namespace outrider {
 namespace {
@@ -16,19 +16,13 @@ std::string between(Lsn from, Lsn to) {
   return "rows committed between " + from.to_string() + " and " + to.to_string();
 }
 
-std::string missing_in(SinkKind sink) {
-  return std::string(" may be missing in ") + words_of(sink).name;
+std::string missed(Lsn from, Lsn to, const SlotPolicy& policy) {
+  return missed_commits_clause(from, to, words_of(policy.sink).name);
 }
 
 /// Where the gap of an unfinished recovery begins; invalid if there is none.
 Lsn unrecovered_from(const StoredPosition& stored) {
   return RecoveryProgress::decode(stored.point.snapshot).value_or(RecoveryProgress()).gap_from;
-}
-
-// A slot that is made again after a teardown looks lost too.
-std::string lost_slot_hint() {
-  return std::string(kRepairAdvice) +
-         "; after a teardown, run \"outrider forget-position\" instead";
 }
 
 std::string promotion_warning(const SlotIdentity& identity, Lsn from, const StoredPosition& stored,
@@ -145,15 +139,13 @@ Result<SlotVerdict> judge_missing_slot(const SlotIdentity& identity, Lsn wal_end
     return verdict;
   }
   const Lsn earlier = unrecovered_from(*stored);
-  const std::string gap = between(earlier.is_valid() ? earlier : stored->flushed, wal_end);
-  const Error lost = with_lost_slot(
-      {ErrorKind::fatal,
-       named(identity) + " is missing, but was used before: it was dropped" +
-           (identity.timeline > stored->identity.timeline
-                ? ", or the server was promoted without it"
-                : ""),
-       lost_slot_hint(), "SLOT_MISSING"},
-      "; " + gap + missing_in(policy.sink) + ", and all later ones until there is a new slot");
+  const bool promoted = identity.timeline > stored->identity.timeline;
+  const Error lost =
+      slot_loss(identity.slot, SlotFate::lost, "SLOT_MISSING",
+                std::string("it is missing, but was used before: it was dropped") +
+                    (promoted ? ", or the server was promoted without it; " : "; ") +
+                    endless_commits_clause(earlier.is_valid() ? earlier : stored->flushed, wal_end,
+                                           words_of(policy.sink).name));
   if (policy.on_slot_lost != OnSlotLost::recreate) return fail(lost);
   verdict.warnings.push_back(gap_warning(
       lost.message + "; a new slot is made because delivery.on_slot_lost says recreate"));
@@ -174,7 +166,7 @@ namespace {
 /// Whether somebody else has moved or replaced the slot.
 Result<SlotVerdict> judge_position(const SlotIdentity& identity, const StreamStart& start,
                                    const std::optional<StoredPosition>& stored,
-                                   const SlotPolicy& policy, Lsn fork) {
+                                   const SlotPolicy& policy, Lsn fork, bool replaces_lost) {
   SlotVerdict verdict;
   if (!policy.witness) {
     return verdict;
@@ -190,17 +182,16 @@ Result<SlotVerdict> judge_position(const SlotIdentity& identity, const StreamSta
   }
   if (const Lsn from = unrecovered_from(*stored); from.is_valid()) {
     OUTRIDER_TRY(check_same_hosts(identity, *stored));
-    const Error lost = with_lost_slot(
-        {ErrorKind::fatal, named(identity) + " was lost, and its rows are not all recovered",
-         lost_slot_hint(), "SLOT_RECREATED"},
-        "; " + between(from, start.slot_confirmed_lsn) + missing_in(policy.sink));
+    const Error lost = slot_loss(
+        identity.slot, SlotFate::lost, "SLOT_RECREATED",
+        "its rows are not all recovered; " + missed(from, start.slot_confirmed_lsn, policy));
     OUTRIDER_TRY(verdict.warnings.emplace_back(), tolerate_loss(lost, policy.on_slot_lost));
     return verdict;
   }
   if (start.created) {  // It was judged when it was missing, but only now has the gap an end.
     verdict.warnings.push_back(
         gap_warning("the gap ends where the new " + named(identity) + " begins: " +
-                    between(stored->flushed, start.slot_confirmed_lsn) + missing_in(policy.sink)));
+                    missed(stored->flushed, start.slot_confirmed_lsn, policy)));
     return verdict;
   }
   if (start.stored_slot_lsn() <= stored->point.lsn) {
@@ -220,17 +211,14 @@ Result<SlotVerdict> judge_position(const SlotIdentity& identity, const StreamSta
   }
   OUTRIDER_TRY(check_same_hosts(identity, *stored));
   const bool made_anew = start.slot_restart_lsn > stored->point.lsn;
-  const std::string what =
-      promoted && !from_primary
-          ? " was created after the promotion of this server"
-          : (made_anew ? " is a new one in place of a lost slot, or was read by another client"
-                       : " was advanced by somebody else, or replaced after its loss");
-  const Error lost = with_lost_slot(
-      {ErrorKind::fatal,
-       named(identity) + what + ": it is at " + start.stored_slot_lsn().to_string() +
-           ", the relay confirmed nothing past " + stored->point.lsn.to_string(),
-       lost_slot_hint(), made_anew ? "SLOT_RECREATED" : "SLOT_ADVANCED"},
-      "; " + between(stored->flushed, start.slot_confirmed_lsn) + missing_in(policy.sink));
+  std::string evidence = "it is at " + start.stored_slot_lsn().to_string() +
+                         ", the relay confirmed nothing past " + stored->point.lsn.to_string();
+  if (promoted && !from_primary) evidence = "it was created after the promotion of this server";
+  if (replaces_lost) evidence = kReplacedByRelay;
+  const Error lost =
+      slot_loss(identity.slot, replaces_lost ? SlotFate::lost : SlotFate::moved,
+                made_anew ? "SLOT_RECREATED" : "SLOT_ADVANCED",
+                evidence + "; " + missed(stored->flushed, start.slot_confirmed_lsn, policy));
   OUTRIDER_TRY(verdict.warnings.emplace_back(), tolerate_loss(lost, policy.on_slot_lost));
   return verdict;
 }
@@ -247,31 +235,28 @@ Trouble skipped_commits(const SlotIdentity& identity, const StreamStart& start,
                     (skips || !stored || stored->identity.timeline < identity.timeline);
   if (!skips && !cuts) return std::nullopt;
   // Only the end of the WAL bounds the commit of a transaction that was cut.
-  std::string range = "; " +
-                      between(delivered, cuts ? start.server_wal_end : start.slot_confirmed_lsn) +
-                      missing_in(policy.sink);
+  std::string range =
+      missed(delivered, cuts ? start.server_wal_end : start.slot_confirmed_lsn, policy);
   if (cuts) {
     range += ", but after " + std::max(delivered, start.cut_at).to_string() +
              " only those of a transaction that was open at " + start.cut_at.to_string();
   }
-  const std::string remedy =
-      policy.witness ? kRepairAdvice
-                     : "start once with --set delivery.on_slot_lost=recreate, and send the rows "
-                       "with \"outrider republish --since TIME\"";
-  return with_lost_slot(
-      {ErrorKind::fatal,
-       "the server skips commits of " + named(identity) +
-           ", which was copied to it without its snapshot",
-       std::string(kSnapshotAdvice) + "; otherwise " + remedy, kCommitsSkippedCode},
-      range);
+  Error lost = slot_loss(identity.slot, SlotFate::skips_commits, kCommitsSkippedCode, range);
+  if (!policy.witness) {
+    lost.hint = std::string(kSnapshotAdvice) +
+                "; otherwise start once with --set delivery.on_slot_lost=recreate, and send the "
+                "rows with \"outrider republish --since TIME\"";
+  }
+  return lost;
 }
 
 }  // namespace
 
 Result<SlotVerdict> judge_slot(const SlotIdentity& identity, const StreamStart& start,
                                const std::optional<StoredPosition>& stored,
-                               const SlotPolicy& policy, Lsn fork) {
-  OUTRIDER_TRY(SlotVerdict verdict, judge_position(identity, start, stored, policy, fork));
+                               const SlotPolicy& policy, Lsn fork, bool replaces_lost) {
+  OUTRIDER_TRY(SlotVerdict verdict,
+               judge_position(identity, start, stored, policy, fork, replaces_lost));
   if (const Trouble lost = skipped_commits(identity, start, stored, policy)) {
     OUTRIDER_TRY(verdict.warnings.emplace_back(), tolerate_loss(*lost, policy.on_slot_lost));
   }

@@ -73,8 +73,9 @@ std::optional<StoredPosition> without_margin(std::optional<StoredPosition> store
                                              std::optional<Lsn> exact);
 
 /// The stream runs from this slot; may rows be relayed? `fork`: where the stored timeline ended.
+/// `replaces_lost`: a relay is known to have made this slot in place of a lost one.
 Result<SlotVerdict> judge_slot(const SlotIdentity& identity, const StreamStart& start,
                                const std::optional<StoredPosition>& stored,
-                               const SlotPolicy& policy, Lsn fork = {});
+                               const SlotPolicy& policy, Lsn fork = {}, bool replaces_lost = false);
 
 }  // namespace outrider

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "core/checkpoint/recovery_progress.h"
+#include "core/model/slot_loss.h"
 #include "core/ports/peers.h"
 #include "core/ports/table_recovery.h"
 
@@ -189,13 +190,16 @@ std::optional<StoredPosition> StreamHandshake::known_position() const {
   return own;
 }
 
-void StreamHandshake::add_gap_time(Error& error) const {
-  if (error.cause != ErrorCause::slot_lost || !error.since.empty() || slot_ == nullptr) return;
-  const std::optional<StoredPosition> known = known_position();
-  if (known) error.since = safe_since(slot_->delivered_until(*known));
-  if (error.since.empty()) return;
-  error.summary = error.headline();
-  error.message += "; the gap begins after " + error.since;
+bool StreamHandshake::add_loss_record(Error& error) const {
+  if (error.cause != ErrorCause::slot_lost || slot_ == nullptr) return false;
+  // A stream has written newer checkpoints than the one that it loaded.
+  const bool is_current = !ever_streamed_ || fresh_ || gap_.done();
+  const std::optional<StoredPosition> stored = ports_.checkpoints.loaded();
+  if (!is_current || !stored) return false;
+  const bool had_start = !error.since.empty();
+  error = with_record(std::move(error),
+                      {slot_->delivered_until(*stored), slot_->may_be_torn_down(*stored)});
+  return !had_start && !error.since.empty();
 }
 
 bool StreamHandshake::recovers_rows() const { return tables_ != nullptr && tables_->is_running(); }
@@ -395,20 +399,24 @@ Result<SlotVerdict> StreamHandshake::judge_or_recover(const std::optional<Stored
   if (stored && start_.stored_slot_lsn() > receipts_.exact_position().value_or(Lsn::max())) {
     OUTRIDER_TRY(check_same_hosts(identity, *stored));
   }
+  const bool replaces_lost =
+      receipts_.slot_was_lost() || (stored && slot_ != nullptr && slot_->notes_lost_slot(*stored));
   RecoveryRule::Decision decision;
   if (tables_ != nullptr && !ever_streamed_ && !has_new_slot_) {
-    OUTRIDER_TRY(decision, rule_.decide({identity, start_, exact, fork, receipts_.loaded_position(),
-                                         tables_->obstacle(), tables_->has_late_rows()},
-                                        now.mono));
+    OUTRIDER_TRY(decision,
+                 rule_.decide({identity, start_, exact, fork, receipts_.loaded_position(),
+                               tables_->obstacle(), tables_->has_late_rows(), replaces_lost},
+                              now.mono));
   }
   if (decision.holds_rows) ports_.receipts->hold_present_rows();
   if (tables_ == nullptr || !decision.until.is_valid()) {
     if (decision.loss) return SlotVerdict{false, {*decision.loss}};
-    return judge_slot(identity, start_, exact, policy_, fork);
+    return judge_slot(identity, start_, exact, policy_, fork, replaces_lost);
   }
   RecoveryProgress progress = RecoveryProgress::of(stored).value_or(RecoveryProgress());
   if (!progress.gap_from.is_valid()) progress.gap_from = decision.gap_from;
   if (exact) progress.delivered_until = slot_->delivered_until(*exact);
+  if (decision.loss) add_loss_record(*decision.loss);
   tables_->begin(std::move(progress), std::move(decision.loss));
   start_.slot_confirmed_lsn = decision.until;
   return SlotVerdict();

@@ -64,8 +64,9 @@ class StreamHandshake {
   std::optional<StoredPosition> known_position() const;
   /// True while the slot is missing, and the handshake waits for the checkpoint or for the sink.
   bool delays_new_slot() const;
-  /// Adds to the error of a lost slot since when rows may be missing, if that is known by now.
-  void add_gap_time(Error& error) const;
+  /// Adds to the error of a lost slot what the checkpoint knows, if that is loaded by now. Returns
+  /// true if the error has got its start by this call.
+  bool add_loss_record(Error& error) const;
 
   /// The relay has seen another process hold the slot.
   void stood_by() { has_stood_by_ = true; }

@@ -19,6 +19,18 @@ const char* to_string(Gap::Kind kind) {
   return kind == Gap::Kind::possible ? "possible" : "missing";
 }
 
+const char* to_string(Gap::Decision decision) {
+  constexpr const char* kNames[] = {"", "rewrite", "withheld"};
+  return kNames[static_cast<std::size_t>(decision)];
+}
+
+Gap::Decision gap_decision_of(std::string_view word) {
+  for (const Gap::Decision each : {Gap::Decision::rewrite, Gap::Decision::withheld}) {
+    if (word == to_string(each)) return each;
+  }
+  return Gap::Decision::none;
+}
+
 Gap merged_gap(const Gap& earlier, const Gap& later) {
   constexpr std::string_view kSeveral = "several causes, the first: ";
   const bool keeps_cause = earlier.cause == later.cause || earlier.cause.starts_with(kSeveral);
@@ -65,6 +77,7 @@ void GapBook::open(Gap gap) {
 
 void GapBook::add(Gap gap) {
   gap.number = ++last_number_;
+  gap.decision = Gap::Decision::none;
   gap.cause = one_line_of(gap.cause, kCauseBytesMax);
   gaps_.push_back(std::move(gap));
   ++revision_;
@@ -106,6 +119,14 @@ void GapBook::accept(std::int64_t number) {
   Gap accepted = *found;
   accepted.is_accepted = true;
   update(accepted);
+}
+
+void GapBook::await_decision(std::int64_t number, Gap::Decision decision) {
+  const Gap* found = find(number);
+  if (found == nullptr) return;
+  Gap asked = *found;
+  asked.decision = decision;
+  update(asked);
 }
 
 std::string GapBook::encode() const {

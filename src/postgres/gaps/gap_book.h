@@ -22,6 +22,13 @@ struct Gap {
     missing,   ///< The reconciliation has found rows without a receipt.
   };
 
+  /// What `outrider repair` has left to the operator, after it had sent what it could.
+  enum class Decision : std::uint8_t {
+    none,
+    rewrite,   ///< Whether events were lost that no table has.
+    withheld,  ///< Whether to send rows that it has held back.
+  };
+
   std::int64_t number = 0;  ///< Given by the book. Operators name a gap by it.
   Kind kind = Kind::possible;
   std::string table;  ///< As quote_table_name() gives it; empty: all tables of the pipeline.
@@ -40,11 +47,15 @@ struct Gap {
   /// It was opened under `report`, or by a release whose default that was. Its rows may be unsent
   /// on purpose, so the default leaves them to a person.
   bool is_only_reported = false;
+  Decision decision = Decision::none;  ///< A gap that gets a new number has none.
 
   bool operator==(const Gap&) const = default;
 };
 
 const char* to_string(Gap::Kind kind);
+/// Empty for none, which any unknown word means too.
+const char* to_string(Gap::Decision decision);
+Gap::Decision gap_decision_of(std::string_view word);
 
 /// Returns a possible gap that covers both, with the number of the later one.
 Gap merged_gap(const Gap& earlier, const Gap& later);
@@ -71,6 +82,8 @@ class GapBook {
   void close(std::int64_t number);
   /// Closes the gap for an operator, or leaves that to the reconciliation if rows are missing.
   void accept(std::int64_t number);
+  /// Records what a repair has left to the operator, if the gap is still open.
+  void await_decision(std::int64_t number, Gap::Decision decision);
 
   void set_policy(OnMissedRows policy) { policy_ = policy; }
   /// Up to when the table's missed rows wait for a person, although the relay sends later ones.

@@ -39,7 +39,8 @@ std::optional<Gap> take_stored_gap(const JsonDom& json) {
              .cause = json["cause"].text(),
              .rows_may_be_gone = json["gone"].is_true(),
              .is_accepted = json["accepted"].is_true(),
-             .is_only_reported = !json["heals"].is_true()};
+             .is_only_reported = !json["heals"].is_true(),
+             .decision = gap_decision_of(json["decision"].text())};
 }
 
 StoredGaps unreadable_gaps() {
@@ -64,6 +65,7 @@ std::string StoredGaps::encode() const {
     json.name("found").number(stored_microseconds(gap.found_at));
     json.name("rows").number(gap.rows).name("most").number(gap.rows_found);
     json.name("gone").boolean(gap.rows_may_be_gone).name("accepted").boolean(gap.is_accepted);
+    if (gap.decision != Gap::Decision::none) json.name("decision").text(to_string(gap.decision));
     json.name("heals").boolean(!gap.is_only_reported).close_object();
   }
   return json.close_array().close_object().json();

@@ -44,12 +44,12 @@ std::string PeerWatch::offer_key_sql() const {
 
 std::string PeerWatch::ask() {
   session_.asks_for_check = link_.check == Check::wanted;
+  session_.asks_while_cut_off = fitness_ == Fitness::cut_off;
   const bool is_standby = link_.walsender_pid == 0;
-  std::string sql =
-      fmt::format(", s.active_pid, {} AS standby_is_able",
-                  !is_standby && fitness_ == Fitness::cut_off
-                      ? fmt::format("NOT pg_catalog.pg_try_advisory_xact_lock({})", offer_key_sql())
-                      : "false");
+  std::string sql = fmt::format(
+      ", s.active_pid, {} AS standby_is_able",
+      is_standby ? "NULL"
+                 : fmt::format("NOT pg_catalog.pg_try_advisory_xact_lock({})", offer_key_sql()));
   if (!reads_tables_) return fmt::format("{}, {} AS has_tables", sql, relay_tables_usable_sql());
   sql += fmt::format(", (SELECT paused_at FROM outrider.pauses WHERE slot = {})",
                      quote_literal(slot_));
@@ -69,6 +69,7 @@ void PeerWatch::take(const Answer& answer) {
   requests_.note(answer);
   const bool answers_check = std::exchange(session_.asks_for_check, false);
   session_.standby_is_able = false;
+  session_.has_standby.reset();
   if (answer.error || answer.rows.rows.empty()) {
     // A role that may not look at the slot still streams, unless the database has a pause to read.
     if (answers_check && !has_tables_) link_.check = Check::done;
@@ -77,7 +78,9 @@ void PeerWatch::take(const Answer& answer) {
     return;
   }
   const QueryResult& rows = answer.rows;
-  session_.standby_is_able = rows.is_true(0, "standby_is_able");
+  if (rows.value(0, "standby_is_able")) session_.has_standby = rows.is_true(0, "standby_is_able");
+  // An answer from before this relay's trouble may be from before the standby's too.
+  session_.standby_is_able = session_.asks_while_cut_off && session_.has_standby.value_or(false);
   if (ownership != nullptr && link_.walsender_pid == 0) {
     ownership->saw_holder(rows.number(0, "active_pid").value_or(0));
   }

@@ -68,6 +68,8 @@ class PeerWatch final : public Peers {
   void set_fitness(Fitness fitness) override { fitness_ = fitness; }
   bool standby_is_able() const override { return session_.standby_is_able; }
 
+  /// Whether a standby could deliver; nothing unless the server has told this as the slot's holder.
+  std::optional<bool> has_standby() const { return session_.has_standby; }
   /// Whether the database has a place for the pause, as far as is known.
   bool has_tables() const { return has_tables_; }
 
@@ -107,7 +109,9 @@ class PeerWatch final : public Peers {
     bool asks_for_check = false;  ///< The query in flight was sent after check_hold().
     bool has_asked_for_system = false;
     bool offers = false;
+    bool asks_while_cut_off = false;
     bool standby_is_able = false;
+    std::optional<bool> has_standby;
     std::optional<Presence> shown;
   };
 

@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "base/text.h"
-#include "core/model/remedy.h"
+#include "core/model/slot_loss.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/platform.h"
 #include "postgres/preflight/preflight_judge.h"
@@ -48,14 +48,11 @@ Result<> check_slot_health(const SlotFacts& slot, const Case& known) {
   if (slot.is_invalidated()) {
     const std::string why =
         slot.invalidation_reason.empty() ? "wal_status lost" : slot.invalidation_reason;
-    const Advice advice =
-        Advice::words(kRepairAdvice + ("; so that it does not happen again " + prevention(why)));
-    return fail(with_lost_slot(
-        advice.error(ErrorKind::fatal, name + " was invalidated by the server (" + why + ")",
-                     "55000"),
-        "; rows committed between " + slot.confirmed_flush_lsn.to_string() + " and " +
-            slot.server_wal_end.to_string() + " may be missing in " +
-            words_of(known.route.sink).name + ", and all later ones until there is a new slot"));
+    return fail(slot_loss(known.source.slot, SlotFate::lost, "55000",
+                          "it was invalidated by the server (" + why + "); " +
+                              endless_commits_clause(slot.confirmed_flush_lsn, slot.server_wal_end,
+                                                     words_of(known.route.sink).name) +
+                              "; so that it does not happen again " + prevention(why)));
   }
   if (slot.temporary) {
     return fail(ErrorKind::transient,

@@ -7,8 +7,7 @@
 #include <vector>
 
 #include "base/text.h"
-#include "base/timestamp_text.h"
-#include "core/model/remedy.h"
+#include "postgres/gaps/gap_diagnosis.h"
 
 namespace outrider {
 namespace {
@@ -93,21 +92,6 @@ SELECT EXISTS (
                                                               fmt::arg("late", late)))));
 }
 
-SourceNote gap_alarm(const Gap& gap, std::string message, std::string hint) {
-  const auto text = [](WallTime time) {
-    return rfc3339_text(second_of(time) * 1'000).value_or("");
-  };
-  return {LogLevel::warn,
-          std::move(message),
-          {{"table", gap.table},
-           {"rows", std::to_string(gap.rows)},
-           {"from", text(gap.from)},
-           {"until", text(gap.until)},
-           {"hint", std::move(hint)}},
-          ErrorCause::other,
-          true};
-}
-
 }  // namespace
 
 SecondSpan seconds_of(const Gap& gap) {
@@ -177,7 +161,7 @@ void GapVerdicts::reopen(Gap gap) {
            known.until >= gap.from;
   };
   if (std::ranges::any_of(book_.gaps(), covers)) return;
-  note_(gap_alarm(gap, "events may be missing: " + gap.cause, "see \"outrider gaps list\""));
+  note_(gap_alarm(gap, "events may be missing: " + gap.cause));
   book_.open(std::move(gap));
 }
 
@@ -189,7 +173,7 @@ void GapVerdicts::keep_open(std::int64_t number, const std::string& doubt) {
   book_.update(*gap);
   note_({LogLevel::warn,
          "a possible gap stays open, because " + doubt,
-         {{"gap", std::to_string(number)}, {"hint", open_gap_remedy(number, true).text}}});
+         {{"gap", std::to_string(number)}, {"hint", gap_remedy(*gap).text}}});
 }
 
 void GapVerdicts::prepare(TableSweep::Order& order) const {
@@ -233,6 +217,7 @@ bool GapVerdicts::take_sweep(const TableSweep& sweep) {
   const std::int64_t more = found.count - (gap.rows_may_be_gone ? 0 : gap.rows);
   gap.cause = "rows in the table have no receipt";
   gap.rows_may_be_gone = false;
+  if (more > 0) gap.decision = Gap::Decision::none;
   gap.rows = found.count;
   gap.rows_found += std::max<std::int64_t>(more, 0);
   gap.from = std::min(gap.from, shown_time(found.span.first));
@@ -244,8 +229,7 @@ bool GapVerdicts::take_sweep(const TableSweep& sweep) {
   known ? book_.update(gap) : book_.open(gap);
   reported_[known ? gap.number : book_.gaps().back().number] = found.hashes;
   if (more > 0) {
-    note_(gap_alarm(gap, "rows are missing: the slot has passed them, and they have no receipt",
-                    kRepairAdvice));
+    note_(gap_alarm(gap, "rows are missing: the slot has passed them, and they have no receipt"));
   }
   return more > 0;
 }
@@ -291,8 +275,7 @@ void GapVerdicts::take_repair(Gap gap, std::int64_t repaired) {
   gap.rows = gap.rows_found - repaired;
   gap.cause = "rows without a receipt have left the table";
   if (!std::exchange(gap.rows_may_be_gone, true)) {
-    note_(gap_alarm(gap, "missing rows were deleted or changed before they were sent",
-                    open_gap_remedy(gap.number, true).text));
+    note_(gap_alarm(gap, "missing rows were deleted or changed before they were sent"));
   }
   book_.update(gap);
 }

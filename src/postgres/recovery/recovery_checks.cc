@@ -65,7 +65,7 @@ void RecoveryChecks::object(std::string objection) {
 void RecoveryChecks::vouch_for(const std::map<std::string, std::string>& doubts) {
   for (const auto& [table, doubt] : doubts) {
     vouched_.insert(table);
-    doubts_[table] = "the slot was lost or moved, and " + doubt;
+    doubts_[table] = doubt;
   }
 }
 
@@ -160,7 +160,7 @@ void RecoveryChecks::take_census(const QueryResult& rows, Now /*now*/) {
   const std::string& table = tables_[checked_].outbox;
   if (!vouched_.contains(table) || !census.has_marker()) objection_ = census.obstacle(insists_);
   if (const std::string doubt = census.doubt(); !doubt.empty()) {
-    doubts_[table] = "the slot was lost or moved, and " + doubt;
+    doubts_[table] = doubt;
   }
   if (progress_.gap_from.is_valid() && !doubts_.contains(table)) undoubted_.push_back(table);
   if (!objection_.empty()) {

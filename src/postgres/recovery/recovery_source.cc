@@ -5,7 +5,8 @@
 #include <utility>
 #include <variant>
 
-#include "base/timestamp_text.h"
+#include "core/model/slot_loss.h"
+#include "postgres/gaps/gap_diagnosis.h"
 #include "postgres/recovery/recovery_forecast.h"
 #include "postgres/recovery/recovery_run.h"
 #include "postgres/recovery/recovery_sql.h"
@@ -96,7 +97,7 @@ void RecoverySource::begin(RecoveryProgress progress, Trouble loss) {
   if (loss_) run_->checks().vouch_for(vouched_);
   note_({loss_ ? LogLevel::warn : LogLevel::info,
          "a recovery begins: rows without a receipt are sent from the table",
-         {{"cause", loss_ ? "the slot was lost or moved" : "the slot has passed such rows"}}});
+         {{"cause", loss_ ? cause_of(*loss_) : "the slot has passed such rows"}}});
 }
 
 void RecoverySource::open(std::optional<Lsn> resume_from, Now now) {
@@ -174,7 +175,8 @@ Result<> RecoverySource::take_checks(Now now) {
   if (objection.empty()) {
     if (!std::exchange(has_reported_doubts_, true)) {
       if (loss_) extend_gaps_of_loss(now);
-      for (const auto& [table, doubt] : run_->checks().doubts()) open_gap(table, doubt, now);
+      const std::string lead = loss_ ? cause_of(*loss_) + ", and " : "";
+      for (const auto& [table, doubt] : run_->checks().doubts()) open_gap(table, lead + doubt, now);
     }
     if (awaits_stored_gaps()) return {};
     next_note_ = now.mono + kRecoveryNoteInterval;
@@ -188,7 +190,7 @@ Result<> RecoverySource::take_checks(Now now) {
   } else if (config_.delivery.on_slot_lost != OnSlotLost::recreate) {
     return fail(unrecovered(*loss_, objection));
   } else {
-    open_gap("", unrecovered(*loss_, objection).headline(), now);
+    open_gap("", unrecovered(transient(cause_of(*loss_)), objection).message, now);
   }
   run_->skip_rows();
   return {};
@@ -196,17 +198,14 @@ Result<> RecoverySource::take_checks(Now now) {
 
 void RecoverySource::open_gap(const std::string& table, const std::string& cause, Now now) {
   const WallTime server_now = now.wall + clock_ahead();
-  wal_.gaps().open({.table = table,
-                    .from = run_->progress().delivered_until,
-                    .until = server_now,
-                    .found_at = server_now,
-                    .cause = cause,
-                    .rows_may_be_gone = true});
-  note_({LogLevel::warn,
-         "events may be missing: " + cause,
-         {{"hint", "see \"outrider gaps list\""}},
-         ErrorCause::other,
-         true});
+  Gap gap{.table = table,
+          .from = run_->progress().delivered_until,
+          .until = server_now,
+          .found_at = server_now,
+          .cause = cause,
+          .rows_may_be_gone = true};
+  note_(gap_alarm(gap, "events may be missing: " + cause));
+  wal_.gaps().open(std::move(gap));
 }
 
 // A command may have recorded the loss while the slot was still missing, and rows were missed
@@ -232,8 +231,7 @@ void RecoverySource::finish_run(Now now) {
                   {{"rows", std::to_string(status().rows)}, {"until", joint_.to_string()}}};
   if (loss_) note.fields.emplace_back("from", progress.gap_from.to_string());
   if (loss_ && progress.delivered_until != WallTime()) {
-    const auto since = std::chrono::floor<std::chrono::milliseconds>(progress.delivered_until);
-    note.fields.emplace_back("since", rfc3339_text(since.time_since_epoch().count()).value_or(""));
+    note.fields.emplace_back("since", gap_time_text(progress.delivered_until));
   }
   if (!is_declined) {
     ++finished_;

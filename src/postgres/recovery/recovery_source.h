@@ -87,6 +87,9 @@ class RecoverySource final : public ChangeSource, public SlotHandshake, public T
   bool plan_slot_like(const StoredPosition& stored) override {
     return slot_.plan_slot_like(stored);
   }
+  bool may_be_torn_down(const StoredPosition& stored) const override {
+    return slot_.may_be_torn_down(stored);
+  }
   bool notes_lost_slot(const StoredPosition& stored) const override {
     return slot_.notes_lost_slot(stored);
   }

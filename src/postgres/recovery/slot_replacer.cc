@@ -165,7 +165,8 @@ Result<> SlotReplacer::finish(const SlotFacts& slot, Now now) {
            "the lost slot is replaced: a new slot keeps later events, and retains WAL until a "
            "relay reads it",
            {{"gap_ends_at", new_slot_.to_string()},
-            {"hint", "do not drop it; repair the gap soon, or watch the server's disk"}}});
+            {"hint", "do not drop it, and watch the server's disk until then"}},
+           ErrorCause::slot_lost});
   }
   if (lost.note == LostSlot::Note::replaced) return {};
   if (stored) return write_note(lost, LostSlot::Note::replaced, now);

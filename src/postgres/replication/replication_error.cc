@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "base/text.h"
-#include "core/model/remedy.h"
+#include "core/model/slot_loss.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/client/sqlstate.h"
 #include "postgres/preflight/preflight.h"
@@ -115,8 +115,8 @@ Error explain_state(const Refusal& refusal) {
     return refusal.error(ErrorKind::transient, "server is a standby",
                          "point source.dsn at the primary (target_session_attrs=read-write)");
   }
-  return with_lost_slot(refusal.error(ErrorKind::fatal, refusal.slot() + " can no longer be used",
-                                      refusal.recreate_slot_hint()));
+  return slot_loss(refusal.source.slot, SlotFate::lost, refusal.sqlstate,
+                   "it can no longer be used: " + refusal.message);
 }
 
 Error explain_missing_file(const Refusal& refusal) {

@@ -1,11 +1,12 @@
 #include "postgres/replication/slot_gaps.h"
 
+#include "core/model/slot_loss.h"
 #include "postgres/checkpoints/checkpoint_contents.h"
 
 namespace outrider {
 
 void SlotGaps::note(const Error& warning) {
-  if (!pending_cause_) pending_cause_ = warning.message.substr(0, warning.message.find("; "));
+  if (!pending_cause_) pending_cause_ = cause_of(warning);
   if (is_joined_) open_pending();
 }
 

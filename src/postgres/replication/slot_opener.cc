@@ -9,7 +9,7 @@
 
 #include "base/parse_number.h"
 #include "base/text.h"
-#include "core/model/remedy.h"
+#include "core/model/slot_loss.h"
 #include "postgres/catalog/settled_tables.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/peers/slot_ownership.h"
@@ -540,14 +540,10 @@ Result<> SlotOpener::require_slot(Now now) {
   }
   if (has_vanished) {
     const Lsn from = std::min(resume_from_.value_or(Lsn()), fork.value_or(Lsn::max()));
-    return fail(
-        with_lost_slot({ErrorKind::fatal,
-                        "slot \"" + source_.slot + "\" has disappeared while the relay was running",
-                        kRepairAdvice, "SLOT_MISSING"},
-                       "; rows committed between " + from.to_string() + " and " +
-                           slot_.server_wal_end.to_string() + " may be missing in " +
-                           words_of(settings_.route.sink).name +
-                           ", and all later ones until there is a new slot"));
+    return fail(slot_loss(source_.slot, SlotFate::lost, "SLOT_MISSING",
+                          "it has disappeared while the relay was running; " +
+                              endless_commits_clause(from, slot_.server_wal_end,
+                                                     words_of(settings_.route.sink).name)));
   }
   phase_ = Phase::asking;
   creation_allowed_ = settings_.dry_run;
@@ -668,11 +664,9 @@ Result<> SlotOpener::on_slot_refused(const ServerError& error, Now now) {
 Result<> SlotOpener::recheck(Now now) {
   const Plugin plugin = slot_.plan.plugin;
   if (history_.plugin && *history_.plugin != plugin) {
-    return fail(with_lost_slot(
-        {ErrorKind::fatal,
-         "slot \"" + source_.slot + "\" was made with " + to_string(*history_.plugin) +
-             " when the relay started and is now one of " + to_string(plugin),
-         kRepairAdvice, "SLOT_RECREATED"}));
+    return fail(slot_loss(source_.slot, SlotFate::moved, "SLOT_RECREATED",
+                          std::string("it was made with ") + to_string(*history_.plugin) +
+                              " when the relay started and is now one of " + to_string(plugin)));
   }
   phase_ = Phase::preparing;
   control_.when_idle([this](Now at) {

@@ -111,6 +111,9 @@ class WalSource final : public SlotSource {
   bool on_standby_server() const override { return latest().in_recovery; }
   Trouble invalidation() const override { return opener_ ? opener_->invalidation() : Trouble(); }
   bool plan_slot_like(const StoredPosition& stored) override;
+  bool may_be_torn_down(const StoredPosition& stored) const override {
+    return LostSlot::of(stored).kind.empty();
+  }
   bool notes_lost_slot(const StoredPosition& stored) const override {
     return LostSlot::of(stored).note != LostSlot::Note::none;
   }

@@ -95,6 +95,9 @@ class SnapshotSource final : public ChangeSource, public SlotHandshake {
   bool plan_slot_like(const StoredPosition& stored) override {
     return inner_.plan_slot_like(stored);
   }
+  bool may_be_torn_down(const StoredPosition& stored) const override {
+    return inner_.may_be_torn_down(stored);
+  }
   bool notes_lost_slot(const StoredPosition& stored) const override {
     return inner_.notes_lost_slot(stored);
   }

@@ -286,7 +286,8 @@ Result<> ControlCommands::carry_out(const ControlRequest& request, Now now) {
   if (request.command == "log-level") {
     return set_log_level(request);
   }
-  if (request.command == "repair.hold" || request.command == "repair.start") {
+  if (request.command == "repair.hold" || request.command == "repair.start" ||
+      request.command == "repair.ask") {
     return begin_repair(request, now);
   }
   if (request.command == "skip") {
@@ -489,8 +490,9 @@ Result<> ControlCommands::begin_gaps(const ControlRequest& request, Now now) {
 
 Result<> ControlCommands::begin_repair(const ControlRequest& request, Now now) {
   OUTRIDER_TRY(ControlTarget* const target, only_target_of(request));
-  if (request.command == "repair.start") {
-    OUTRIDER_TRY(start_for_repair(*target, request.arguments));
+  if (request.command != "repair.hold") {
+    OUTRIDER_TRY(request.command == "repair.ask" ? await_gap_decision(*target, request.arguments)
+                                                 : start_for_repair(*target, request.arguments));
     server_.finish(request.session, R"({"result":{}})");
     return {};
   }

@@ -82,6 +82,7 @@ void PipelineTarget::append_status(JsonWriter& json, Now now) const {
   json.name("paused_for_all").boolean(relay.paused_for_all());
   json.name("can_pause_all").boolean(wal != nullptr && wal->peers().has_tables());
   json.name("active_relay").text(current().active_relay());
+  append_companions(json, current());
   json.name("mode").text(wal != nullptr ? "wal" : "polling");
   json.name("slot").text(wal != nullptr ? config.source.slot : std::string());
   json.name("plugin");
@@ -105,7 +106,7 @@ void PipelineTarget::append_status(JsonWriter& json, Now now) const {
   append_stuck_event(json, current().released() ? nullptr : &relay, now);
   append_letters(json, now);
   append_links(json);
-  append_gaps(json, current().shown_gaps());
+  append_gaps(json, current().shown_gaps(), &current().observer());
   append_table_problems(json, current().table_problems());
   append_cleanup_obstacles(json, current().cleaner() != nullptr ? current().cleaner()->obstacles()
                                                                 : std::vector<CleanupObstacle>());
@@ -177,7 +178,8 @@ void PipelineTarget::append_links(JsonWriter& json) const {
   json.name("receipts").boolean(current().writes_receipts());
   json.name("relay_trouble").text(describe(current().relay_trouble()));
   json.name("stop_error");
-  if (const Trouble error = supervised_.lasting_error()) {
+  if (Trouble error = supervised_.lasting_error()) {
+    error->hint = current().observer().advice(error->hint);
     append_error(json, *error);
   } else {
     json.null();

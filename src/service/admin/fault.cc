@@ -4,6 +4,7 @@
 
 #include "base/exit_code.h"
 #include "base/text.h"
+#include "core/model/slot_loss.h"
 #include "service/admin/health_words.h"
 #include "service/admin/letter_jobs.h"
 
@@ -97,15 +98,10 @@ PipelineFault stop_fault(const Error& error, const FaultFacts& facts) {
     set_unknown(fault);
   }
   if (error.cause == ErrorCause::slot_lost) {
-    const Remedy remedy = lost_slot_remedy();
-    fault.steps = remedy.steps;
-    // A repair restarts the pipeline of a process that still runs.
-    const bool waits = facts.after_stop == FaultFacts::AfterStop::waits ||
-                       facts.after_stop == FaultFacts::AfterStop::retries;
-    fault.remedy = waits ? remedy.text : remedy.text + "; then " + how_to_start(facts);
-    if (error.code == kCommitsSkippedCode) {
-      fault.remedy.insert(0, std::string(kSnapshotAdvice) + "; otherwise ");
-    }
+    // The repair starts the pipeline again, or says how to.
+    fault.remedy = error.hint;
+    fault.steps = {repair_step()};
+    fault.is_slot_loss = true;
   }
   if (facts.after_stop == FaultFacts::AfterStop::restarts) {
     fault.remedy = "wait for the pipeline to restart by itself, then read the log's warnings";
@@ -194,7 +190,8 @@ PipelineFault gaps_fault(const FaultFacts::Gaps& gaps, const FaultFacts& facts) 
   fault.cause = gaps.summary + (facts.dead_letters ? "; there are dead letters too" : "");
   fault.events = EventSafety::may_be_missing;
   fault.safety = "New events are relayed, and the clean-up keeps the rows of a gap";
-  fault.remedy = gaps.remedy;
+  fault.remedy = gaps.remedy.text;
+  fault.steps = gaps.remedy.steps;
   fault.code = "GAP";
   fault.side = ErrorSide::database;
   return fault;
@@ -232,6 +229,11 @@ std::optional<PipelineFault> explain_fault(const FaultFacts& facts) {
   } else {
     fault = waiting_fault(facts);
     judge_waiting_events(fault, facts);
+  }
+  if (facts.has_unjudged_loss && !facts.stop_error) {
+    set_missing(fault, facts);
+    fault.safety += ", because " + slot_cause(facts.slot, SlotFate::lost) +
+                    "; the relay deals with that as soon as it can go on";
   }
   if (facts.gaps && fault.events != EventSafety::may_be_missing) {
     fault.events = EventSafety::may_be_missing;

@@ -27,6 +27,8 @@ struct FaultFacts {
   std::optional<SlotHealth> slot_health;
   bool has_streamed = false;  ///< True once the slot or polled table passed the start-up checks.
 
+  bool has_unjudged_loss = false;  ///< The slot was lost, and the relay has yet to deal with that.
+
   bool ready = false;
   bool paused = false;
   bool stopping = false;
@@ -58,7 +60,7 @@ struct FaultFacts {
   struct Gaps {
     WallTime since;
     std::string summary;
-    std::string remedy = {};  ///< Of the oldest.
+    Remedy remedy = {};  ///< Of the oldest.
   };
   std::optional<Gaps> gaps;
 };
@@ -78,6 +80,7 @@ struct PipelineFault {
   std::string remedy;
   std::vector<RemedyStep> steps;  ///< The commands of the remedy, where those are known.
   std::string code;
+  bool is_slot_loss = false;  ///< It has stopped the pipeline; see core/model/slot_loss.h.
   ErrorSide side = ErrorSide::unknown;
   std::string detail;  ///< The original error text, which may quote the client library.
 };

@@ -9,6 +9,7 @@
 
 #include "base/parse_number.h"
 #include "service/admin/gap_words.h"
+#include "service/pipeline/supervised_pipeline.h"
 
 namespace outrider {
 namespace {
@@ -77,7 +78,9 @@ Result<std::string> list_gaps(const ControlArguments& arguments,
     if (*book == nullptr) book = target->gaps();
     if (!book && targets.size() == 1) return fail(book.error());
     json.open_object().name("name").text(target->name());
-    append_gaps(json, book.value_or(nullptr));
+    const SupervisedPipeline* const pipeline = target->supervised();
+    append_gaps(json, book.value_or(nullptr),
+                pipeline != nullptr ? &pipeline->current().observer() : nullptr);
     json.name("trouble").text(book ? "" : describe(book.error())).close_object();
   }
   return json.close_array().close_object().close_object().json();
@@ -103,6 +106,18 @@ Result<std::vector<std::int64_t>> gap_numbers_of(const ControlArguments& argumen
   }
   if (!all && numbers.empty()) return bad_gap_argument("no gap is selected");
   return numbers;
+}
+
+Result<> await_gap_decision(ControlTarget& target, ControlArguments arguments) {
+  const std::vector<std::string> words = arguments["decision"];
+  const Gap::Decision decision = gap_decision_of(words.size() == 1 ? words.front() : "");
+  if (decision == Gap::Decision::none) return bad_gap_argument("the decision is not understood");
+  arguments.erase("decision");
+  OUTRIDER_TRY(const std::vector<std::int64_t> numbers, gap_numbers_of(arguments));
+  OUTRIDER_TRY(GapBook* const book, target.gaps());
+  if (book == nullptr) return bad_gap_argument("a pipeline that polls has no gaps");
+  for (const std::int64_t number : numbers) book->await_decision(number, decision);
+  return {};
 }
 
 Result<std::unique_ptr<LetterJob>> accept_gaps(ControlServer& server, Log& log,

@@ -26,4 +26,7 @@ Result<std::unique_ptr<LetterJob>> accept_gaps(ControlServer& server, Log& log,
                                                const ControlRequest& request, ControlTarget& target,
                                                Now now);
 
+/// `repair.ask`: records in the named gaps which decision `outrider repair` has asked for.
+Result<> await_gap_decision(ControlTarget& target, ControlArguments arguments);
+
 }  // namespace outrider

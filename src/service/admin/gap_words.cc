@@ -5,36 +5,13 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "base/text.h"
+#include "base/parse_number.h"
+#include "config/time_argument.h"
 #include "core/relay/slot_judge.h"
 #include "service/admin/letter_jobs.h"
+#include "service/pipeline/relay_log.h"
 
 namespace outrider {
-namespace {
-
-bool has_known_start(const Gap& gap) { return gap.from != WallTime(); }
-
-std::string missing_rows_words(std::int64_t rows) {
-  return fmt::format("{} {} missing", rows, rows == 1 ? "row is" : "rows are");
-}
-
-}  // namespace
-
-std::string gap_message(const Gap& gap) {
-  const std::string table = gap.table.empty() ? "any outbox table" : gap.table;
-  const std::string span = (has_known_start(gap) ? "from " + time_text(gap.from) + " " : "") +
-                           "until " + time_text(gap.until);
-  if (gap.kind == Gap::Kind::missing) {
-    return fmt::format("{} from {}, dated {}: {}", missing_rows_words(gap.rows), table, span,
-                       gap.cause);
-  }
-  return fmt::format("events of {} may be missing, written {}: {}", table, span, gap.cause);
-}
-
-Remedy gap_remedy(const Gap& gap) {
-  if (gap.is_accepted) return {"nothing: it is accepted, and ends once the receipts record that"};
-  return open_gap_remedy(gap.number, gap.kind == Gap::Kind::missing && gap.rows_may_be_gone);
-}
 
 void append_steps(JsonWriter& json, std::span<const RemedyStep> steps) {
   json.name("steps").open_array();
@@ -55,7 +32,7 @@ std::string gaps_summary(std::span<const Gap> gaps) {
                                : (has_possible ? "at least " : "") + missing_rows_words(rows));
 }
 
-void append_gaps(JsonWriter& json, std::span<const Gap> gaps) {
+void append_gaps(JsonWriter& json, std::span<const Gap> gaps, const RelayLog* adviser) {
   json.name("gaps").open_array();
   for (const Gap& gap : gaps) {
     json.open_object().name("number").number(gap.number).name("kind").text(to_string(gap.kind));
@@ -67,15 +44,31 @@ void append_gaps(JsonWriter& json, std::span<const Gap> gaps) {
     json.name("rows").number(gap.rows).name("rows_found").number(gap.rows_found);
     json.name("cause").text(gap.cause).name("rows_may_be_gone").boolean(gap.rows_may_be_gone);
     json.name("accepted").boolean(gap.is_accepted).name("message").text(gap_message(gap));
+    json.name("decision").text(to_string(gap.decision));
     const Remedy remedy = gap_remedy(gap);
     append_steps(json, remedy.steps);
-    json.name("hint").text(remedy.text).close_object();
+    json.name("hint").text(adviser != nullptr ? adviser->advice(remedy.text) : remedy.text);
+    json.close_object();
   }
   json.close_array();
 }
 
-void append_gaps(JsonWriter& json, const GapBook* book) {
-  append_gaps(json, book != nullptr ? std::span(book->gaps()) : std::span<const Gap>());
+void append_gaps(JsonWriter& json, const GapBook* book, const RelayLog* adviser) {
+  append_gaps(json, book != nullptr ? std::span(book->gaps()) : std::span<const Gap>(), adviser);
+}
+
+Gap gap_from_status(const JsonDom& json, WallTime now) {
+  return {.number = parse_number(json["number"].text()).value_or(0),
+          .kind = json["kind"].text() == "missing" ? Gap::Kind::missing : Gap::Kind::possible,
+          .table = json["table"].text(),
+          .from = parse_time(json["from"].text(), now).value_or(WallTime()),
+          .until = parse_time(json["until"].text(), now).value_or(now),
+          .found_at = parse_time(json["found_at"].text(), now).value_or(now),
+          .rows = parse_number(json["rows"].text()).value_or(0),
+          .cause = json["cause"].text(),
+          .rows_may_be_gone = json["rows_may_be_gone"].is_true(),
+          .is_accepted = json["accepted"].is_true(),
+          .decision = gap_decision_of(json["decision"].text())};
 }
 
 std::string readiness_gap_words(const GapBook* book) {

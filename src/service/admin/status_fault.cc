@@ -72,6 +72,7 @@ FaultFacts fault_facts(const SupervisedPipeline& supervised, Now now) {
   facts.sink = pipeline.config().sink();
   if (!polls(pipeline.config())) facts.slot = pipeline.config().source.slot;
   facts.has_streamed = relay.ever_streamed();
+  facts.has_unjudged_loss = pipeline.observer().has_unjudged_loss();
   facts.ready = readiness.ready;
   facts.reason = readiness.reason;
   facts.paused = relay.paused_by_operator();
@@ -89,7 +90,7 @@ FaultFacts fault_facts(const SupervisedPipeline& supervised, Now now) {
   if (const GapBook* book = pipeline.shown_gaps(); book != nullptr && !book->gaps().empty()) {
     const Gap& first = *std::ranges::min_element(book->gaps(), {}, &Gap::found_at);
     facts.gaps = {std::min(first.found_at, now.wall), gaps_summary(book->gaps()),
-                  gap_remedy(first).text};
+                  gap_remedy(first)};
   }
   if (facts.ready) {
     facts.dead_letters = dead_letter_facts(pipeline, now);
@@ -99,12 +100,20 @@ FaultFacts fault_facts(const SupervisedPipeline& supervised, Now now) {
   return facts;
 }
 
+std::optional<PipelineFault> advised_fault(const SupervisedPipeline& supervised,
+                                           const FaultFacts& facts) {
+  std::optional<PipelineFault> fault = explain_fault(facts);
+  if (fault) fault->remedy = supervised.current().observer().advice(fault->remedy);
+  return fault;
+}
+
 }  // namespace
 
 std::string unready_cause(const SupervisedPipeline& supervised) {
   // A dummy time suffices, because the fault's cause and remedy do not depend on the clock.
   const FaultFacts facts = fault_facts(supervised, Now{});
-  const std::optional<PipelineFault> fault = facts.ready ? std::nullopt : explain_fault(facts);
+  const std::optional<PipelineFault> fault =
+      facts.ready ? std::nullopt : advised_fault(supervised, facts);
   return fault ? fault->cause + ". To do: " + fault->remedy : std::string();
 }
 
@@ -130,7 +139,7 @@ std::string unready_line(const SupervisedPipeline& supervised) {
 void append_fault(JsonWriter& json, const SupervisedPipeline& supervised, Now now, bool exiting) {
   FaultFacts facts = fault_facts(supervised, now);
   if (exiting) facts.after_stop = FaultFacts::AfterStop::exits;
-  const std::optional<PipelineFault> fault = explain_fault(facts);
+  const std::optional<PipelineFault> fault = advised_fault(supervised, facts);
   json.name("message").text(fault ? fault_message(*fault, now.wall) : "ready, " + facts.reason);
   json.name("detail").text(fault ? fault->detail : "").name("fault");
   if (!fault) {
@@ -148,6 +157,7 @@ void append_fault(JsonWriter& json, const SupervisedPipeline& supervised, Now no
   json.name("cause").text(fault->cause).name("code").text(fault->code);
   json.name("events").text(to_string(fault->events)).name("safety").text(fault->safety);
   json.name("side").text(supervised.current().observer().name_of(fault->side));
+  json.name("slot_lost").boolean(fault->is_slot_loss);
   append_steps(json, fault->steps);
   json.name("remedy").text(fault->remedy).close_object();
 }

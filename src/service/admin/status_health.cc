@@ -67,6 +67,9 @@ std::vector<HealthVerdict> own_slot_verdicts(const Pipeline& pipeline) {
   if (pipeline.wal() == nullptr) {
     return {{Concern::good, "this relay polls the table and reads no slot"}};
   }
+  if (pipeline.observer().has_unjudged_loss()) {
+    return {{Concern::unknown, "lost; what it has missed is not known yet"}};
+  }
   std::optional<SlotHealth> health = pipeline.slot_health();
   if (std::string_view(pipeline.role()) == "active") {
     if (!health) return {{Concern::unknown, "not known: PostgreSQL has not reported on it"}};
@@ -130,6 +133,18 @@ void append_slot_health(JsonWriter& json, const Pipeline& pipeline, Now now) {
     json.name("text").text(verdict.text).close_object();
   }
   json.close_array();
+}
+
+void append_companions(JsonWriter& json, const Pipeline& pipeline) {
+  const bool holds_slot =
+      pipeline.wal() != nullptr && std::string_view(pipeline.role()) == "active";
+  const std::optional<bool> has_standby =
+      holds_slot ? pipeline.wal()->peers().has_standby() : std::nullopt;
+  json.name("has_standby");
+  has_standby ? json.boolean(*has_standby) : json.null();
+  const std::int64_t retention_ms = pipeline.config().cleanup.retention_ms;
+  json.name("cleanup").open_object().name("enabled").boolean(retention_ms > 0);
+  json.name("retention_ms").number(retention_ms).close_object();
 }
 
 void append_connections(JsonWriter& json, const Pipeline& pipeline) {

@@ -12,6 +12,8 @@ namespace outrider {
 
 /// slot_health, slot_verdicts
 void append_slot_health(JsonWriter& json, const Pipeline& pipeline, Now now);
+/// has_standby, cleanup
+void append_companions(JsonWriter& json, const Pipeline& pipeline);
 /// connections
 void append_connections(JsonWriter& json, const Pipeline& pipeline);
 /// recent_transactions

@@ -68,7 +68,8 @@ Application::Application(const Config& config, const RunRequest& request, EventL
       pipelines_(loop_, log, clock, metrics_,
                  {config.on_pipeline_failure, request.dry_run, request.until,
                   [this](const std::string& name) { return file_.read_pipeline(name); },
-                  own_address(config.http), request.handler_queue}),
+                  own_address(config.http), request.handler_queue,
+                  command_access(config, request.load).config_args}),
       reloader_(file_, pipelines_, log, config),
       dry_run_(request.dry_run) {}
 

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <utility>
+#include <vector>
 
 #include "base/unique_fd.h"
 
@@ -14,6 +15,22 @@ namespace {
 constexpr std::size_t kExitNoteBytesMax = 1U << 20U;
 
 std::string exit_note_path(const std::string& socket_path) { return socket_path + ".exit"; }
+
+void copy_note_value(JsonWriter& json, const JsonDom& value) {
+  if (value.kind() == JsonKind::object) {
+    json.open_object();
+    for (const auto& [name, member] : value.members()) copy_note_value(json.name(name), member);
+    json.close_object();
+  } else if (value.kind() == JsonKind::array) {
+    json.open_array();
+    for (const JsonDom& element : value.elements()) copy_note_value(json, element);
+    json.close_array();
+  } else if (value.kind() == JsonKind::string) {
+    json.text(value.text());
+  } else {
+    value.kind() == JsonKind::null ? json.null() : json.raw(value.text());
+  }
+}
 
 }  // namespace
 
@@ -29,6 +46,19 @@ void write_exit_note(const std::string& socket_path, const std::string& json) {
 
 void remove_exit_note(const std::string& socket_path) {
   (void)::unlink(exit_note_path(socket_path).c_str());
+}
+
+void drop_from_exit_note(const std::string& socket_path, const std::string& pipeline) {
+  std::vector<JsonDom> failed =
+      read_exit_note(socket_path).value_or(JsonDom())["pipelines"].elements();
+  const auto is_it = [&pipeline](const JsonDom& each) { return each["name"].text() == pipeline; };
+  if (std::erase_if(failed, is_it) == 0) return;
+  remove_exit_note(socket_path);
+  if (failed.empty()) return;
+  JsonWriter json;
+  json.open_object().name("pipelines").open_array();
+  for (const JsonDom& each : failed) copy_note_value(json, each);
+  write_exit_note(socket_path, json.close_array().close_object().json());
 }
 
 bool has_exit_note(const std::string& socket_path) {

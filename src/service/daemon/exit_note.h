@@ -14,6 +14,8 @@ namespace outrider {
 
 void write_exit_note(const std::string& socket_path, const std::string& json);
 void remove_exit_note(const std::string& socket_path);
+/// Takes one pipeline out of the note, whose failure a command has dealt with.
+void drop_from_exit_note(const std::string& socket_path, const std::string& pipeline);
 bool has_exit_note(const std::string& socket_path);
 std::optional<JsonDom> read_exit_note(const std::string& socket_path);
 

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "base/text.h"
 #include "core/ports/close_timeout.h"
 
 namespace outrider {
@@ -62,6 +63,7 @@ Result<PipelineSet::Member*> PipelineSet::add(const PipelineConfig& config, bool
   if (spans_) start.emit_span = std::bind_front(&SpanExporter::add, spans_.get());
   OUTRIDER_TRY(auto first, Pipeline::create(loop_, log_, clock_, config,
                                             options_.dry_run ? stdout : nullptr, start));
+  first->observer().advise_with([this, name = config.name] { return advice_flags(name); });
   Member& member =
       members_.emplace_back(config, std::move(first), options_.policy, is_in_service(),
                             [this](const std::string& name) { return load_for_restart(name); });
@@ -155,6 +157,12 @@ void PipelineSet::release(Member& member, Now now) {
   if (member.pipeline.failed() && !stopping_) log_failure(member.pipeline);
 }
 
+std::string PipelineSet::advice_flags(const std::string& name) const {
+  std::string flags;
+  for (const std::string& word : options_.config_args) flags += " " + shell_word(word);
+  return members_.size() > 1 ? flags + " --pipeline " + shell_word(name) : flags;
+}
+
 void PipelineSet::log_failure(const SupervisedPipeline& pipeline) {
   std::string hint = has_socket_
                          ? "remove the cause, then: outrider restart --pipeline " + pipeline.name()
@@ -164,12 +172,16 @@ void PipelineSet::log_failure(const SupervisedPipeline& pipeline) {
     hint = pipeline.retries() ? "remove the cause; the relay tries again by itself"
                               : "remove the cause, and then reload the relay";
   }
+  const Error error = pipeline.error().value_or(Error{});
+  std::vector<LogField> fields = {{"pipeline", pipeline.name()}};
+  // The stop has told of a lost slot, and its repair starts the pipeline again.
+  if (error.cause != ErrorCause::slot_lost) {
+    fields.insert(fields.end(), {{"error", error.message}, {"hint", hint}});
+  }
   log_.write(LogLevel::error,
              is_in_service() ? "pipeline failed, the service goes on"
                              : "pipeline failed, the others go on",
-             {{"pipeline", pipeline.name()},
-              {"error", pipeline.error().value_or(Error{}).message},
-              {"hint", hint}});
+             fields);
 }
 
 void PipelineSet::restart(Member& member, Now now) {

@@ -48,7 +48,8 @@ class PipelineSet {
     RunUntil until;
     PipelineTarget::ConfigLoader load;  ///< Rereads a pipeline's settings for `outrider restart`.
     std::string address;                ///< How operators reach this process.
-    HandlerQueue* handler_queue = nullptr;  ///< Null unless the relay runs inside a service.
+    HandlerQueue* handler_queue = nullptr;      ///< Null unless the relay runs inside a service.
+    std::vector<std::string> config_args = {};  ///< As in CommandAccess.
   };
 
   PipelineSet(EventLoop& loop, Log& log, const Clock& clock, PipelineMetrics& metrics,
@@ -95,6 +96,7 @@ class PipelineSet {
 
  private:
   bool is_in_service() const { return options_.handler_queue != nullptr; }
+  std::string advice_flags(const std::string& name) const;
   void log_failure(const SupervisedPipeline& pipeline);
   Result<PipelineConfig> load_for_restart(const std::string& name);
   void release(Member& member, Now now);

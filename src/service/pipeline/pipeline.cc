@@ -284,7 +284,7 @@ Result<std::unique_ptr<Pipeline>> Pipeline::successor(const PipelineConfig& conf
   start.address = address_;
   start.handler_queue = handler_queue_;
   OUTRIDER_TRY(auto next, create(loop_, log_, clock_, config, dry_run_out_, start));
-  next->observer_->inherit_recent(*observer_);
+  next->observer_->inherit(*observer_);
   if (relay_->paused_here()) {
     next->relay_->pause();
   }

@@ -63,6 +63,12 @@ std::string brief(Error error) {
   return describe(error) + (hint.empty() ? "" : "; hint: " + hint);
 }
 
+/// The database has answered that the slot is missing, which outdates the source's last error.
+bool awaits_sink_for_slot(const Pipeline& pipeline) {
+  return !pipeline.released() && pipeline.relay().source_state() == SourceState::asking &&
+         pipeline.client_trouble();
+}
+
 }  // namespace
 
 StallWatch::Sample Pipeline::progress_sample() const {
@@ -188,8 +194,12 @@ void Pipeline::watch_readiness(Now now) {
   }
   readiness_seen_at_ = now.mono;
   watch_waiting_key(now);
+  if (relay_->ever_streamed() && relay_->source_state() == SourceState::asking) {
+    observer_->on_slot_missing();
+  }
   if (readiness().ready) {
     unready_since_.reset();
+    observer_->on_ready();
   } else if (!unready_since_) {
     unready_since_ = stalled_ ? stalled_->since : now.mono;
   }
@@ -269,7 +279,7 @@ Trouble Pipeline::source_trouble() const {
   }
   const Trouble& last = observer_->source_trouble();
   const bool own = last && last->side != ErrorSide::sink && std::string_view(role()) == "none";
-  return own ? last : std::nullopt;
+  return own && !awaits_sink_for_slot(*this) ? last : std::nullopt;
 }
 
 Trouble Pipeline::checkpoint_trouble() const {
@@ -316,7 +326,7 @@ std::string Pipeline::causes() const {
   const bool standby = std::string_view(role()) == "standby";
   const bool streams = relay_->phase() == Phase::streaming || relay_->phase() == Phase::paused;
   const bool connected = relay_->source_state() == SourceState::streaming;
-  if (!standby && !streams && !connected) {
+  if (!standby && !streams && !connected && !awaits_sink_for_slot(*this)) {
     add(ErrorSide::database, source_ ? source_->creation_wait() : std::nullopt);
     add(ErrorSide::database, observer_->lock_wait());
     add(ErrorSide::database, observer_->source_trouble());

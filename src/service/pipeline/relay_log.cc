@@ -1,5 +1,6 @@
 #include "service/pipeline/relay_log.h"
 
+#include "core/model/remedy.h"
 #include "postgres/client/connection.h"
 
 namespace outrider {
@@ -10,7 +11,18 @@ constexpr std::chrono::minutes kRepeatInterval{1};
 }  // namespace
 
 void RelayLog::remember(std::string_view side, const Error& error) {
-  recent_.add(side, error, clock_.now().wall);
+  Error advised = error;
+  advised.hint = advice(error.hint);
+  recent_.add(side, advised, clock_.now().wall);
+}
+
+void RelayLog::inherit(const RelayLog& earlier) {
+  recent_ = earlier.recent_;
+  advice_flags_ = earlier.advice_flags_;
+}
+
+std::string RelayLog::advice(std::string hint) const {
+  return completed_advice(std::move(hint), [this](const std::string&) { return advice_flags_(); });
 }
 
 const char* RelayLog::name_of(ErrorSide side) const {
@@ -44,6 +56,7 @@ void RelayLog::on_phase(Phase from, Phase to) {
 
 void RelayLog::on_stream_start(Lsn from, bool resumed) {
   source_trouble_.reset();
+  has_unjudged_loss_ = false;
   // The first start is told by the source, with plugin and process; a resumption is news.
   log_.write(resumed ? LogLevel::info : LogLevel::debug,
              resumed ? "stream resumed" : "stream started", tagged({{"lsn", from}}));
@@ -57,13 +70,17 @@ void RelayLog::on_source_lost(const Error& error, std::chrono::milliseconds dela
     lock_seen_at_ = clock_.now().mono;
   }
   remember(name_of(error.side), error);
-  const std::string slow = std::string(words_of(sink_).name) + " is slow, trying again";
-  const bool reopens = error.code == "FILTER_OUTDATED" || error.cause == ErrorCause::frozen;
+  std::string what = "no link to the database, trying again";
+  if (error.code == "FILTER_OUTDATED" || error.cause == ErrorCause::frozen) {
+    what = "reopening the stream";
+  } else if (error.cause == ErrorCause::slot_lost) {
+    what = "there is no slot to read, trying again";
+    has_unjudged_loss_ = true;
+  } else if (error.side == ErrorSide::sink) {
+    what = std::string(words_of(sink_).name) + " is slow, trying again";
+  }
   log_.write_limited(LogLevel::warn, pipeline_ + "/source/" + error.code + error.message,
-                     clock_.now(), kRepeatInterval,
-                     reopens                         ? "reopening the stream"
-                     : error.side == ErrorSide::sink ? slow.c_str()
-                                                     : "no link to the database, trying again",
+                     clock_.now(), kRepeatInterval, what,
                      tagged({{"error", error.message},
                              {"code", error.code},
                              {"hint", error.hint},
@@ -103,7 +120,7 @@ void RelayLog::on_stop_reason(const Error& error) {
              tagged({{"kind", to_string(error.kind)},
                      {"error", error.message},
                      {"code", error.code},
-                     {"hint", error.hint}}));
+                     {"hint", advice(error.hint)}}));
 }
 
 void RelayLog::on_dead_letter(const OutboxEvent& event, const RowPlace& row,
@@ -226,7 +243,7 @@ void RelayLog::note(ErrorSide side, const SourceNote& line) {
   trouble.events_may_be_missing = line.events_may_be_missing;
   for (const auto& [name, value] : line.fields) {
     if (name != "slot") {  // Said already; a JSON line must not say it twice.
-      all.emplace_back(name, value);
+      all.emplace_back(name, name == "hint" ? advice(value) : value);
     }
     if (name == "error" || name == "what") {
       trouble.message += ": " + value;
@@ -242,6 +259,7 @@ void RelayLog::note(ErrorSide side, const SourceNote& line) {
     lock_wait_->code = kLockNotAvailable;
     lock_seen_at_ = clock_.now().mono;
   }
+  has_unjudged_loss_ |= line.cause == ErrorCause::slot_lost;
   if (line.level >= LogLevel::warn) {
     remember(name_of(side), trouble);
   }

@@ -76,7 +76,19 @@ class RelayLog final : public RelayObserver {
   const std::string& refused_event() const { return refused_event_; }
   const RecentTroubles& recent() const { return recent_; }
   void note_discarded(std::string_view event_id) { recent_.note_resolved(event_id); }
-  void inherit_recent(const RelayLog& earlier) { recent_ = earlier.recent_; }
+  /// Takes over the recent troubles, and the flags for advice.
+  void inherit(const RelayLog& earlier);
+
+  /// `flags` returns what leads a command to this pipeline, such as " -c FILE".
+  void advise_with(std::function<std::string()> flags) { advice_flags_ = std::move(flags); }
+  /// Returns the hint with those flags in its commands (core/model/remedy.h).
+  std::string advice(std::string hint) const;
+
+  /// True from the sight of a lost slot until the relay has judged that loss.
+  bool has_unjudged_loss() const { return has_unjudged_loss_; }
+  void on_slot_missing() { has_unjudged_loss_ = true; }
+  /// The pipeline is ready, perhaps as the standby of a relay that has judged it.
+  void on_ready() { has_unjudged_loss_ = false; }
 
  private:
   /// The pipeline and the slot, then `fields`.
@@ -94,7 +106,9 @@ class RelayLog final : public RelayObserver {
   std::optional<WallTime> stopped_at_;
   std::string refused_event_;
   bool wait_is_over_ = false;  ///< No row is held any more, and none was acknowledged since.
+  bool has_unjudged_loss_ = false;
   RecentTroubles recent_;
+  std::function<std::string()> advice_flags_ = [] { return std::string(); };
   std::function<std::int64_t(Lsn)> attempt_at_ = [](Lsn) { return 1; };
 };
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/exit_code.h"
+#include "core/model/slot_loss.h"
 #include "postgres/recovery/reconciler.h"
 
 namespace outrider {
@@ -61,7 +62,7 @@ bool RepairStarts::goes_on_after(const Error& error) const {
 
 void RepairStarts::note_failure(const Error& error) {
   ++starts_;
-  if (error.cause == ErrorCause::slot_lost) terms_.slot_loss = error.headline();
+  if (error.cause == ErrorCause::slot_lost) terms_.slot_loss = cause_of(error);
 }
 
 }  // namespace outrider

@@ -230,7 +230,7 @@ def test_slot_made_anew_behind_our_back_is_a_gap(rig, delivery):
     if not delivery:
         noise(r)
     r.sql("SELECT pg_create_logical_replication_slot(%s, 'pgoutput')", (r.slot,))
-    bounds = refused(r, "SLOT_RECREATED", "in place of a lost slot")
+    bounds = refused(r, "SLOT_RECREATED", "replaced after its loss")
     assert within(r, position, bounds)
 
 

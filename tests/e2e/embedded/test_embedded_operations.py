@@ -128,7 +128,7 @@ def test_missed_rows_that_were_deleted_leave_a_gap_until_it_is_accepted(make_sit
     assert site.relay.stop() == 0
     gap, of_table = site.start().status()["gaps"]
     assert "counted deletes in public.outbox" in of_table["cause"]
-    assert "is missing" in gap["cause"] and datetime.fromisoformat(gap["until"]) >= last_missed
+    assert "was lost" in gap["cause"] and datetime.fromisoformat(gap["until"]) >= last_missed
     as_printed(told, "gaps accept")
     site.command("repair")
 

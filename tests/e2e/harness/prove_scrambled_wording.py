@@ -119,7 +119,7 @@ def _scrambled_sources(tree):
     for path, phrases in scrambler.FOREIGN.items():
         gone = [one for one in scrambler.literals(phrases) if one not in texts[tree / path]]
         assert not gone, f"{path} no longer looks for {gone}"
-    judge = tree / "src/core/relay/slot_judge.cc"
+    judge = tree / "src/core/model/slot_loss.h"
     assert " may be missing in " not in texts[judge]
     assert " may be missing in " in scrambler.unscrambled(texts[judge], mixer.words)
     say(f"{len(mixer.words):,} words are scrambled")

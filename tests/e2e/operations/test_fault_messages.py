@@ -242,12 +242,12 @@ def lose_slot(r):
     r.drop_slot()
 
 
-def expect_lost_slot(r, start):
+def expect_lost_slot(r, flags):
     line = expect_summary(
         r,
-        cause=f'slot "{r.slot}" is missing',
+        cause=f'slot "{r.slot}" was lost',
         events="MAY BE MISSING in Kafka",
-        remedy=f"outrider repair --apply.*{start}",
+        remedy=f'"outrider repair --apply -c [^ ]+{flags}"$',
     )
     assert "safe" not in line
 
@@ -256,7 +256,7 @@ def test_lost_slot_after_the_relay_has_exited(init_rig):
     r = started(init_rig(plain()))
     lose_slot(r)
     assert r.relay.start(wait_ready=False).wait(PATIENCE_S) == EXIT_FATAL
-    expect_lost_slot(r, "start the relay again")
+    expect_lost_slot(r, "")
     assert "checking once more before treating it as lost" in r.relay.log_text()
     done = run(r.relay, "status", "--json")
     assert (done.returncode, done.stdout) == (EXIT_FATAL, "") and "MISSING" in done.stderr
@@ -273,7 +273,7 @@ def test_lost_slot_while_the_process_lives_on(init_rig):
     r.relay.config.update(on_pipeline_failure="isolate", pipelines=[other.pipeline, r.pipeline])
     r.relay.write_config()
     r.start(wait_ready=False)
-    expect_lost_slot(r, "")  # The repair restarts the pipeline.
+    expect_lost_slot(r, f" --pipeline {r.pipeline['name']}")
 
 
 def test_lost_slot_that_the_server_has_invalidated(init_rig):
@@ -291,7 +291,8 @@ def test_lost_slot_that_the_server_has_invalidated(init_rig):
 
     wait_until(invalidated, PATIENCE_S, "the slot to be invalidated")
     assert r.relay.start(wait_ready=False).wait(PATIENCE_S) == EXIT_FATAL
-    expect_summary(r, cause="was invalidated", events="MAY BE MISSING", remedy="outrider repair")
+    assert "it was invalidated by the server" in r.relay.log_text()
+    expect_lost_slot(r, "")
 
 
 def test_doctor_accepts_no_relay_and_a_standby_and_is_brief(init_rig):

@@ -69,7 +69,7 @@ def test_without_receipts_a_gap_stays_as_long_as_there_is_a_slot(init_rig):
     forget(r)
     r.configure({"delivery": {"on_slot_lost": "stop"}}).start()
     kept, skipped = obeyed(r.relay, "status")["pipelines"][0]["gaps"]
-    assert kept == gap and "has skipped" in skipped["cause"]
+    assert kept == gap and "was advanced" in skipped["cause"]
     r.stop()
     r.drop_slot()
     assert "--accept-loss" in run(r, "forget-position", code=EXIT_CONFIGURATION).stderr

@@ -16,7 +16,7 @@ from support.rigs.sending import COMPLETE, REPORTING
 
 pytestmark = pytest.mark.usefixtures("reporting")
 
-REPAIR = '"outrider repair --apply"'
+REPAIR = '"outrider repair --apply -c '
 MESSAGES = {"outbox": {"messages": {"prefixes": ["outrider"]}}}
 
 
@@ -81,7 +81,7 @@ def test_a_refused_recovery_blames_nobody_for_the_relays_own_slot(sending, victi
     victim_postgres.set("max_slot_wal_keep_size", "1GB")
     r = sending().lose(f"{rows_sql(5)}; TRUNCATE outrider.receipts")
     assert "the lost slot is replaced" in refused_start(r.relay)
-    r.assert_stops("nothing is sent from the table", "in place of a lost slot")
+    r.assert_stops("nothing is sent from the table", "the relay has made a new one")
     assert "dropped and recreated" not in r.relay.log_text()
 
 

@@ -35,12 +35,12 @@ def test_the_time_in_the_error_covers_the_gap(init_rig, end):
         r.drop_slot()
         slow.commit()
     r.write("missed")
-    since = re.search(r"the gap begins after (\d[\w:.-]+)", refused_start(r.relay))
+    since = re.search(r"the gap begins at (\d[\w:.-]+)", refused_start(r.relay))
     assert since, r.relay.log_text()
     r.configure(ACCEPTING).start()
     (gap,) = obeyed(r.relay, "status")["pipelines"][0]["gaps"]
-    assert gap["republish_since"] == since[1]
-    obeyed(r.relay, "republish", "--since", since[1])
+    assert gap["from"] == since[1]
+    obeyed(r.relay, "republish", "--since", gap["republish_since"])
     assert r.arrived() == ["old", "slow", "missed"]
 
 
@@ -59,7 +59,7 @@ def test_the_time_is_named_from_the_checkpoint_table_too(victim_postgres, lose_s
         assert relay.stop() == 0
         bank.sql(bank.burst(10))
         bank.sql(lose_sql(bank.name))
-        since = re.search(r"the gap begins after (\d[\w:.-]+)", refused_start(relay))
+        since = re.search(r"the gap begins at (\d[\w:.-]+)", refused_start(relay))
         assert since, relay.log_text()
         assert bank.sql(f"SELECT count(*) FROM outbox WHERE created_at >= '{since[1]}'") == [(10,)]
 

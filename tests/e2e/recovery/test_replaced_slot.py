@@ -317,7 +317,7 @@ def test_recreate_takes_pgoutput_where_wal2json_is_not_allowed(make_site, how, r
 def test_recreate_reports_an_invalidated_slot_that_no_relay_has_read(make_site):
     site = make_site("messages", RECREATE)
     site.invalidate_slot()
-    assert "was invalidated" in site.start().run("gaps", "list", code=None)
+    assert "was lost" in site.start().run("gaps", "list", code=None)
 
 
 @pytest.mark.parametrize("setup", ["receipts", full("topic_once"), full("table")])
@@ -341,12 +341,15 @@ def test_a_stop_while_recreate_waits_for_its_slot_keeps_the_gap(make_site, setup
 
 def test_the_snapshot_of_recreate_keeps_an_earlier_gap(make_site):
     site = make_site("receipts", RECREATE, {"source": {"snapshot": "initial"}}).start()
+    first_gaps = []
     for how in (site.invalidate_slot, site.drop_slot):
         site.relay.stop()
         site.write(3)
         how()
         site.start()
-    assert "was invalidated" in site.run("gaps", "list", code=None)
+        gap = status_of(site.relay)["gaps"][0]
+        first_gaps.append((gap["from"], gap["found_at"]))
+    assert first_gaps[0] == first_gaps[1]
 
 
 @pytest.mark.full

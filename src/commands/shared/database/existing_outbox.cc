@@ -49,12 +49,13 @@ bool has_relayed(SqlSession& session, const std::string& slot) {
 }
 
 Error maybe_sent_warning(const std::string& table) {
-  return {ErrorKind::configuration,
-          table + " has rows from before the slot, which an earlier slot may have sent",
-          "after an upgrade or a restore, see outrider adopt; after a lost slot, see "
-          "docs/manual/missing-events.md; send rows that no relay has read with outrider republish "
-          "--since TIME",
-          {}};
+  return with_gap(
+      {ErrorKind::configuration,
+       table + " has rows from before the slot, which an earlier slot may have sent",
+       "after an upgrade or a restore, see outrider adopt; after a lost slot, see "
+       "docs/manual/missing-events.md; send rows that no relay has read with outrider republish "
+       "--since TIME",
+       {}});
 }
 
 /// A connector's file has chosen its tables and its snapshot already.

@@ -7,6 +7,7 @@
 #include <functional>
 
 #include "commands/shared/database/admin_session.h"
+#include "core/model/slot_loss.h"
 #include "core/route/outbox_layout.h"
 #include "formats/debezium/outbox_columns.h"
 #include "postgres/gaps/stored_gaps.h"
@@ -111,23 +112,30 @@ Result<> examine_receipts(SqlSession& session, const PipelineConfig& pipeline,
   return {};
 }
 
-std::string slot_loss_of(const std::optional<SlotFacts>& slot, const Damage& damage) {
-  if (slot && slot->is_invalidated()) return "was invalidated by the server";
-  if (!damage.has_begun) return {};
-  if (damage.is_other_server) return "was on another server";
-  if (!slot) return "is missing";
-  const std::optional<StoredPosition>& stored = damage.checkpoint;
-  if (damage.contents.recovery.gap_from.is_valid()) {
-    return "was lost, and its rows are not all recovered";
+std::optional<SlotFate> slot_fate_of(const std::optional<SlotFacts>& slot, const Damage& damage) {
+  if (slot && slot->is_invalidated()) return SlotFate::lost;
+  if (!damage.has_begun) return std::nullopt;
+  if (!slot || damage.is_other_server || damage.contents.recovery.gap_from.is_valid()) {
+    return SlotFate::lost;
   }
-  Lsn left_at = stored ? stored->point.lsn : Lsn::max();
+  Lsn left_at = damage.checkpoint ? damage.checkpoint->point.lsn : Lsn::max();
   if (damage.receipts_position.is_valid()) left_at = std::min(left_at, damage.receipts_position);
-  if (slot->confirmed_flush_lsn <= left_at) return {};
-  return fmt::format("{} from {} to {}",
-                     damage.was_slot_replaced
-                         ? "was lost, and the relay has made a new one, which lacks the commits"
-                         : "was replaced or advanced, and has skipped",
-                     left_at.to_string(), slot->confirmed_flush_lsn.to_string());
+  if (slot->confirmed_flush_lsn <= left_at) return std::nullopt;
+  return damage.was_slot_replaced ? SlotFate::lost : SlotFate::moved;
+}
+
+void diagnose_slot(const std::string& name, const std::optional<SlotFacts>& slot, Damage& damage) {
+  std::optional<SlotFate> fate = slot_fate_of(slot, damage);
+  if (!fate && damage.skips_commits) fate = SlotFate::skips_commits;
+  if (!fate) return;
+  const bool is_usable = slot && !slot->is_invalidated();
+  const Error loss =
+      slot_loss(name, *fate, "", is_usable && damage.was_slot_replaced ? kReplacedByRelay : "");
+  damage.slot_loss = cause_of(loss);
+  damage.slot_diagnosis = with_record(loss, {damage.contents.delivered_until}).message;
+  if (damage.is_other_server && damage.has_begun) {
+    damage.slot_diagnosis = damage.slot_loss = "slot \"" + name + "\" was on another server";
+  }
 }
 
 /// Whether the server would leave out commits of a slot that is still in its place. A server goes
@@ -192,13 +200,9 @@ Result<Damage> examine_damage(SqlSession& session, const PipelineConfig& given,
       checkpoint && !system_id.empty() && checkpoint->identity.system_id != system_id;
   damage.receipts_defect = "a standby server has no receipts";
   if (!server.in_recovery) OUTRIDER_TRY(examine_receipts(session, pipeline, system_id, damage));
-  std::string loss = slot_loss_of(server.slot, damage);
   OUTRIDER_TRY(damage.skips_commits,
                skips_commits(session, server, pipeline.source.slot, checkpoint));
-  if (loss.empty() && damage.skips_commits) {
-    loss = "was copied without its snapshot, so the server skips commits";
-  }
-  if (!loss.empty()) damage.slot_loss = fmt::format("slot \"{}\" {}", pipeline.source.slot, loss);
+  diagnose_slot(pipeline.source.slot, server.slot, damage);
   const Lsn position = damage.receipts_position;
   damage.receipts_fit_slot =
       server.slot && !server.slot->is_invalidated() && !damage.skips_commits &&

@@ -30,6 +30,7 @@ struct Damage {
   bool is_other_server = false;
   /// Why the slot lacks rows, as a clause; empty if nothing shows that.
   std::string slot_loss;
+  std::string slot_diagnosis;  ///< The same, with its start and what has happened since.
   bool skips_commits = false;  ///< The slot lacks its snapshot, which another server may have.
 
   /// Invalid unless the receipts record all that was sent.

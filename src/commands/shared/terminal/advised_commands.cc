@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "config/layers.h"
 #include "config/secrets.h"
+#include "core/model/remedy.h"
 #include "postgres/client/conninfo.h"
 
 namespace outrider {
@@ -67,6 +68,15 @@ std::string AdvisedCommands::drain() const {
   add_source(words);
   words.emplace_back("--until-idle");
   return line_of(words);
+}
+
+std::string AdvisedCommands::complete(std::string hint) const {
+  return completed_advice(std::move(hint), [this](const std::string& command) {
+    const std::string line = command == "repair" ? repair({})
+                             : command == "gaps" ? to_relay({command})
+                                                 : on_pipeline({command});
+    return line.substr(("outrider " + command).size());
+  });
 }
 
 void AdvisedCommands::add_file(Words& words) const {

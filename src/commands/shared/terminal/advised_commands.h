@@ -6,6 +6,7 @@
 #pragma once
 
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "config/config.h"
@@ -27,6 +28,8 @@ class AdvisedCommands {
   using Words = std::vector<std::string>;
 
   AdvisedCommands(GivenFlags given, const Config& config, const PipelineConfig& pipeline);
+  /// For advice that needs no pipeline, or names it already.
+  explicit AdvisedCommands(GivenFlags given) : given_(std::move(given)) {}
 
   // `words` are those after "outrider", such as {"gaps", "accept", "--number", "3"}.
 
@@ -40,6 +43,8 @@ class AdvisedCommands {
   std::string run_with(const std::string& setting) const;
   /// `run` until no event is left.
   std::string drain() const;
+  /// Returns a hint whose commands about missing events have their flags (core/model/remedy.h).
+  std::string complete(std::string hint) const;
 
  private:
   void add_file(Words& words) const;

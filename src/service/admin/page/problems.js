@@ -25,6 +25,9 @@ function commandsFor(status, p) {
 const remedySteps = (steps, run) => steps.filter((step) => !(step.gives_up && access.admin))
   .map(({ purpose, command, gives_up: givesUp }) =>
     [purpose, givesUp ? run.control(...command) : run.offline(command)]);
+// A hint that only says what the first step says is left to that step.
+const hintBeside = (hint, [first] = []) =>
+  first && /^[^"]*"[^"]*"$/.test(hint) && hint.startsWith(first.purpose.toLowerCase()) ? "" : hint;
 function flowProblems(p, run) {
   const doctor = ["Check the database and the broker", run.offline("doctor")];
   const fault = p.fault;
@@ -35,7 +38,7 @@ function flowProblems(p, run) {
     const restart = p.failed ? [["Then start it again", run.control("restart")]] : [];
     problems.push({ level: "act", title, side: fault.side === "relay" ? "" : fault.side,
       since: fault.seconds > 0 && "for " + duration(fault.seconds), text: fault.cause,
-      safety: fault.safety, hint: fault.remedy, detail: p.detail,
+      safety: fault.safety, hint: hintBeside(fault.remedy, fault.steps), detail: p.detail,
       steps: p.restarting ? []
         : fault.steps?.length ? remedySteps(fault.steps, run) : [doctor, ...restart] });
   }
@@ -106,7 +109,7 @@ function tableProblems({ table_problems: { count, first } }, run) {
 }
 function gapProblems(p, run) {
   return p.gaps.map(({ number, kind, message, hint, steps }) => ({
-    level: "act", text: `Gap ${number}: ${message}`, hint,
+    level: "act", text: `Gap ${number}: ${message}`, hint: hintBeside(hint, steps),
     title: kind === "missing" ? "Events are missing" : "Events may be missing",
     action: access.admin && steps.some((step) => step.gives_up) && "Give the events up",
     inHeader: true, subject: { number, kind }, steps: remedySteps(steps, run) }));

@@ -123,6 +123,20 @@ TEST(GapBook, AnUnreadableTextIsAGap) {
   EXPECT_TRUE(book.gaps()[0].rows_may_be_gone);
 }
 
+TEST(GapBook, KeepsADecisionUntilTheGapGrows) {
+  GapBook book;
+  book.open(gap_in("a.outbox", 10));
+  book.await_decision(1, Gap::Decision::rewrite);
+  GapBook successor;
+  successor.adopt(book.encode());
+  EXPECT_EQ(successor.gaps().at(0).decision, Gap::Decision::rewrite);
+  Gap wider = successor.gaps().at(0);
+  wider.until = gap_second(20);
+  successor.open(wider);
+  ASSERT_EQ(successor.gaps().size(), 1U);
+  EXPECT_EQ(successor.gaps()[0].decision, Gap::Decision::none);
+}
+
 TEST(SlotGaps, BeginWhereALaggingRelayHadConfirmed) {
   for (const bool has_messages : {false, true}) {
     GapBook book;

@@ -93,16 +93,16 @@ const std::vector<RefusalCase>& invalidation_cases() {
          s.catalog.have_slot("pgoutput");
          (*s.catalog.slot)["invalidation_reason"] = "idle_timeout";
        },
-       kFatal, "was invalidated by the server (idle_timeout)",
-       "so that it does not happen again raise idle_replication_slot_timeout"},
+       kFatal, "so that it does not happen again raise idle_replication_slot_timeout",
+       "outrider repair --apply"},
       {"SlotConflictsWithRecovery",
        [](FakeSetup& s) {
          s.catalog.have_slot("pgoutput");
          (*s.catalog.slot)["wal_status"] = "lost";
          (*s.catalog.slot)["invalidation_reason"] = "rows_removed";
        },
-       kFatal, "was invalidated by the server (rows_removed)",
-       "so that it does not happen again set hot_standby_feedback = on"},
+       kFatal, "so that it does not happen again set hot_standby_feedback = on",
+       "outrider repair --apply"},
   };
   return cases;
 }

@@ -128,7 +128,7 @@ const std::vector<ExplainCase>& explain_cases() {
       {"53400", "all replication slots are in use", "", ErrorKind::transient,
        "all replication slots are in use", "max_replication_slots"},
       {"55000", "can no longer get changes from replication slot \"orders\"", "", ErrorKind::fatal,
-       "can no longer be used", "pg_drop_replication_slot('orders')"},
+       "can no longer be used", "outrider repair --apply"},
       {"55000", "logical decoding requires wal_level >= logical", "", ErrorKind::configuration,
        "logical decoding is off", "wal_level = 'logical'"},
       {"55000", "cannot use physical replication slot for logical decoding", "",
