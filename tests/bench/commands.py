@@ -127,7 +127,7 @@ def _letters(stage, rows):
     yield "`dead-letters discard`, 100", stage.command("dead-letters", "discard", *numbers)
     limit_records(1_000_000)
     yield "`dead-letters retry --all`", stage.command("dead-letters", "retry", "--all")
-    assert stored() == 0
+    assert stage.sql("SELECT count(*) FROM outrider.dead_letters") == [(0,)]
 
 
 def _end(stage, _rows):

@@ -31,7 +31,7 @@ def prove(short):
         r = Rig(cluster, kafka, table=None, create_topic=False, over={
             "route": {"topic": "", "replacement": "${routedByValue}"},
             "kafka": {"properties": {"compression.codec": "none"}},
-            "dead_letters": {"on_poison": "park_key", "max_attempts": MAX_ATTEMPTS,
+            "dead_letters": {"automatic_retry": "on", "max_attempts": MAX_ATTEMPTS,
                              "retry_first_ms": first_ms, "retry_max_ms": max_ms}})
         kafka.create_topics(FRESH, partitions=6)
         kafka.create_topics(SMALL, partitions=1, config={"max.message.bytes": 20_000})
