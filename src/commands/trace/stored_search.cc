@@ -144,6 +144,7 @@ class StoredSearch {
     const std::uint32_t base = scanned_.xid_base;
     OUTRIDER_TRY(read_rows());
     for (FoundRow& row : rows_) row.facts.write_order += scanned_.xid_base - base;
+    scanned_.last_write_order += scanned_.xid_base - base;
     scanned_.xid_base = base;
     return {};
   }

@@ -68,13 +68,15 @@ WHERE database = current_database()
     OUTRIDER_TRY(const QueryResult slot, database_.query(sql));
     if (slot.rows.empty()) return RelayProgress{State::no_slot};
     if (slot.is_true(0, "caught_up")) return RelayProgress{State::caught_up};
-    if (!slot.is_true(0, "active") || activity_.now().mono >= deadline) {
-      // PostgreSQL advances the slot's catalog_xmin past a transaction only after the relay has
-      // confirmed its commit, so only rows from catalog_xmin on can still be unsent.
-      const std::optional<std::int64_t> xid = slot.number(0, "catalog_xmin");
+    // PostgreSQL advances the slot's catalog_xmin past a transaction only after the relay has
+    // confirmed its commit, so only rows from catalog_xmin on can still be unsent.
+    const std::optional<std::int64_t> xid = slot.number(0, "catalog_xmin");
+    const std::uint32_t pending_from =
+        xid ? write_order_of(static_cast<std::uint32_t>(*xid), scanned_.xid_base) : 0;
+    if (scanned_.last_write_order < pending_from || !slot.is_true(0, "active") ||
+        activity_.now().mono >= deadline) {
       return RelayProgress{
-          State::behind,
-          xid ? write_order_of(static_cast<std::uint32_t>(*xid), scanned_.xid_base) : 0,
+          State::behind, pending_from,
           write_order_of(static_cast<std::uint32_t>(slot.number(0, "next_xid").value_or(0)),
                          scanned_.xid_base)};
     }

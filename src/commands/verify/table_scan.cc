@@ -269,6 +269,7 @@ WHERE s.plugin = 'pgoutput'
     row_.event_id = mapped_.event.event_id;
     row_.identity = join(identity_of(plan.selected, page, index), ",", quote_literal);
     row_.facts = {.table = plan.table, .write_order = write_order(plan, values_.back())};
+    result_.last_write_order = std::max(result_.last_write_order, row_.facts.write_order);
     row_.known = values_[plan.relation.columns.size()].text;
     if (const std::optional<std::size_t> at = plan.order_column) {
       row_.facts.rank = rank_of(plan.relation.columns[*at], values_[*at].text);

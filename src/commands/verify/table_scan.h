@@ -38,6 +38,7 @@ struct ScannedTables {
   std::vector<UncheckedTable> unchecked;
   /// The next xid when the scan began; the base for ordering xids across wraparound.
   std::uint32_t xid_base = 0;
+  std::uint32_t last_write_order = 0;  ///< The highest RowFacts::write_order.
   std::uint64_t rows = 0;
   std::uint64_t skipped = 0;  ///< How many scanned rows produce no event.
   std::vector<Row> filtered;  ///< The rows of Options::event_ids that the filter leaves out.

@@ -3,12 +3,12 @@
 import contextlib
 import json
 import re
-import signal
 import socket
 
 import pytest
 
 from bench.command_stage import DAYS, CommandStage
+from support.cleanup import wait_until
 from support.clients.keyboard import Keyboard
 from support.rigs.relay import binary, environment
 from support.rigs.verify import EXIT_FAILED, Verification
@@ -67,6 +67,22 @@ def test_a_changed_recent_row_is_named_and_no_record_counts_twice(stage):
         stage.sql("UPDATE outbox SET payload = %s WHERE id = %s", (payload, changed))
 
 
+def test_rows_that_the_slot_has_passed_are_judged_without_waiting_for_the_relay(stage):
+    def slot_has_passed_them():
+        stage.sql("CHECKPOINT")
+        newer = "SELECT count(*) FROM outbox WHERE age(xmin) <= age(catalog_xmin)"
+        return stage.sql(f"SELECT ({newer}) FROM pg_replication_slots {own}") == [(0,)]
+
+    own = f"WHERE slot_name = '{stage.slot}'"
+    wait_until(slot_has_passed_them, 120, "the slot to pass the rows", 0.5)
+    stage.relay.freeze()
+    try:
+        stage.sql("CREATE TEMP TABLE moves_the_wal ()")
+        assert Verification(stage.relay, 0, *HUNDREDTH, "--wait", "1h").verdicts == {}
+    finally:
+        stage.relay.thaw()
+
+
 def test_a_dry_run_counts_each_row_once_across_its_slices(stage):
     # With two rows on a page, the table has several slices.
     stage.sql("ALTER TABLE outbox SET (fillfactor = 10)")
@@ -82,8 +98,8 @@ def test_a_command_that_waits_says_so_on_a_terminal(stage, command):
     with socket.create_server(("127.0.0.1", 0)) as silent, contextlib.ExitStack() as stack:
         dsn = f"host=127.0.0.1 port={silent.getsockname()[1]} connect_timeout=60"
         if command == "status":
-            stage.relay.process.send_signal(signal.SIGSTOP)
-            stack.callback(stage.relay.process.send_signal, signal.SIGCONT)
+            stage.relay.freeze()
+            stack.callback(stage.relay.thaw)
         words = [binary(), *words, "-c", stage.relay.config_path, "--set", f"source.dsn={dsn}"]
         with Keyboard(words, env=environment()) as user:
             awaited = "the relay" if command == "status" else "PostgreSQL"
