@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <utility>
 
+#include "base/loop/shown_wait.h"
 #include "core/route/outbox_layout.h"
 #include "formats/debezium/outbox_columns.h"
 
@@ -24,13 +25,20 @@ Second first_recent_second(const RepairFindings& findings, const std::string& ta
 
 Result<UnsentRows> count_by_age(SqlSession& session, const RepairFindings& findings, RowAge age) {
   const bool is_recent = age == RowAge::recent;
+  const std::string step =
+      fmt::format("comparing the {} rows with their receipts", is_recent ? "recent" : "older");
+  ShownWait shown(step);
+  std::int64_t compared = 0;
+  const auto on_slice = [&] {
+    shown.change(fmt::format("{}: {}", step, compared += kSliceHashes));
+  };
   UnsentRows counts;
   for (const auto& [table, point] : findings.damage.tables) {
     const Second boundary = first_recent_second(findings, table.outbox);
     OUTRIDER_TRY(
         const std::int64_t count,
         count_unsent_between(session, findings.damage, table, is_recent ? boundary : kUndated,
-                             is_recent ? kEndOfTime : boundary));
+                             is_recent ? kEndOfTime : boundary, on_slice));
     if (count > 0) counts[table.outbox] = count;
   }
   return counts;
@@ -64,6 +72,7 @@ Result<RepairFindings> look_at_recent_rows(SqlSession& session, const PipelineCo
   if (found.unsent.empty()) {
     OUTRIDER_TRY(found.unsent, count_by_age(session, found, RowAge::recent));
   }
+  const ShownWait shown("looking for rows that have left the outbox");
   OUTRIDER_TRY(found.departures, find_departures(session, found.damage));
   OUTRIDER_TRY(found.undated, list_undated_tables(session, config));
   if (!found.slot_loss.empty()) {

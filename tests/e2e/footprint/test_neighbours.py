@@ -180,7 +180,7 @@ def test_the_owners_dump_works_with_the_printed_flags_or_grant(postgres, databas
     output = init(postgres, database, "--apply", *flags)
     assert "permission denied" in dump("--schema-only").stderr
     grant = printed_sql(output, "Backups")
-    assert output.index("Backups: ") < output.index("[1/"), "it is said before anything is done"
+    assert output.index("Backups: ") < output.index("... done"), "it is said before anything is done"
     assert "also those of dead letters" in " ".join(output.split())
     exclusions = " ".join(output.split()).rpartition("give pg_dump ")[2].partition(". ")[0]
     done = dump(*shlex.split(exclusions.removesuffix(".")))

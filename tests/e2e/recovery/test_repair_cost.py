@@ -1,11 +1,14 @@
 """`repair` reads a table once, tells of the recent rows first, and makes the slot before that."""
 
+import contextlib
 import signal
 import subprocess
 
+import psycopg2
 import pytest
 
 from support.cleanup import wait_until
+from support.clients.keyboard import Keyboard
 from support.rigs.failovers import refused_start
 from support.rigs.filled_outbox import fill_delivered
 from support.rigs.neighbours import outrider
@@ -96,3 +99,14 @@ def test_a_repair_that_ends_after_its_new_slot_leaves_the_gap_loud_and_the_order
     repair(r, "--apply", "--resume", code=code)
     assert r.start().read_all() == ["before", *payloads(5), *payloads(3, "newer")]
     r.sql("SELECT pg_drop_replication_slot(%s)", (f"{r.slot}_idle",))
+
+
+def test_a_terminal_is_told_what_a_slow_search_does(sending):
+    r = sending(REPORTING).lose()
+    words = [binary(), "repair", "-c", r.relay.config_path]
+    with contextlib.closing(psycopg2.connect(r.cluster.dsn(r.dbname))) as locker:
+        locker.cursor().execute("LOCK TABLE outbox")
+        with Keyboard(words, env=environment()) as terminal:
+            terminal.expect("is missing.*comparing the recent rows with their receipts")
+            locker.rollback()
+            assert terminal.exit_code() == NEEDS_APPLY, terminal.screen
