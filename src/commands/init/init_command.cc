@@ -571,8 +571,8 @@ Result<> prepare_all(const std::vector<InitTarget>& targets, const InitOptions& 
     fmt::print("{}configuration {} ... written\n", prefix_of(flags),
                as_comment_text(flags.write_config));
   }
-  if (has_news && flags.apply && !options.helpers_only) {
-    std::fputs(next_steps_text(targets, flags, options).c_str(), stdout);
+  if (flags.apply && !options.helpers_only) {
+    std::fputs(next_steps_text(targets, flags, options, has_news).c_str(), stdout);
   }
   std::fputs(advice.c_str(), stdout);
   if (has_news && !flags.apply && !flags.prints_sql) std::fputs(kEndOfPlan, stdout);

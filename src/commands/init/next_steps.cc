@@ -178,7 +178,7 @@ void add_start_steps(const InitFlags& flags, bool needs_service, std::vector<std
 }  // namespace
 
 std::string next_steps_text(const std::vector<InitTarget>& targets, const InitFlags& flags,
-                            const InitOptions& options) {
+                            const InitOptions& options, bool has_news) {
   bool lacks_password = false;
   bool may_lack_password = false;
   bool lacks_writer = false;
@@ -196,19 +196,19 @@ std::string next_steps_text(const std::vector<InitTarget>& targets, const InitFl
     needs_service |= capabilities_of(target.pipeline.sink()).only_in_service;
   }
   std::vector<std::string> steps;
-  if (may_lack_password) {
+  if (has_news && may_lack_password) {
     steps.push_back(fmt::format("give the role a password,{} in psql: \\password {}",
                                 lacks_password ? "" : " if it has none yet,",
                                 quote_identifier(flags.role)));
   }
-  add_configuration_steps(targets, flags, steps);
+  if (has_news) add_configuration_steps(targets, flags, steps);
   // A relay that runs without the option may be meant to, and doctor warns if a row has headers.
   if (flags.has_file && lacks_relay) add_headers_steps(targets, steps);
-  if (lacks_writer) {
+  if (has_news && lacks_writer) {
     steps.emplace_back(
         "let the application write events: run init again with --app-role ROLE added");
   }
-  if (lacks_relay) add_start_steps(flags, needs_service, steps);
+  if (has_news && lacks_relay) add_start_steps(flags, needs_service, steps);
   return steps.empty() ? "" : "\nNext:\n  - " + join(steps, "\n  - ") + "\n";
 }
 

@@ -13,8 +13,9 @@
 namespace outrider {
 
 /// Connects to the database of each target. Returns an empty text if nothing is left to do.
+/// Unless the run `has_news`, it names only what would leave values unsent.
 std::string next_steps_text(const std::vector<InitTarget>& targets, const InitFlags& flags,
-                            const InitOptions& options);
+                            const InitOptions& options, bool has_news);
 
 /// The user of the pipeline's source.dsn; empty if it names none, or only by a reference.
 std::string source_user(const PipelineConfig& pipeline);

@@ -71,7 +71,7 @@ def test_writers_get_through_while_ddl_waits_for_a_long_transaction(rig, words):
         wait_until(lambda: r.sql(waits), 50, "the next attempt", 0.005)
         # The long transaction is still open, so this returns only if the command gives way.
         r.sql("SET LOCAL lock_timeout = '5s'; INSERT INTO outbox DEFAULT VALUES")
-    assert output().count("[1/") == 1 and "failed" not in output()
+    assert output().count("wakes the relay") == 1 and "failed" not in output()
 
 
 def test_readers_name_who_has_locked_the_outbox(rig):

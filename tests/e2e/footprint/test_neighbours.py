@@ -134,7 +134,7 @@ def test_a_publication_of_a_schema_needs_only_the_tables_there(postgres, databas
 
 def test_without_neighbours_init_names_what_it_adds_and_the_trigger(postgres, database, doctor):
     postgres.psql("CREATE TABLE other (); CREATE PUBLICATION narrow FOR TABLE other", database)
-    before, _first, steps = init(postgres, database, "--apply").partition("[1/")
+    before, _first, steps = init(postgres, database, "--apply").partition("init adds to")
     words = " ".join(before.split())
     for expected in ("outbox table public.outbox", "outrider.dead_letters", f"slot {database}"):
         assert expected in steps
@@ -180,7 +180,7 @@ def test_the_owners_dump_works_with_the_printed_flags_or_grant(postgres, databas
     output = init(postgres, database, "--apply", *flags)
     assert "permission denied" in dump("--schema-only").stderr
     grant = printed_sql(output, "Backups")
-    assert output.index("Backups: ") < output.index("... done"), "it is said before anything is done"
+    assert output.index("Backups: ") < output.index("init adds"), "it is said beforehand"
     assert "also those of dead letters" in " ".join(output.split())
     exclusions = " ".join(output.split()).rpartition("give pg_dump ")[2].partition(". ")[0]
     done = dump(*shlex.split(exclusions.removesuffix(".")))
