@@ -190,13 +190,14 @@ class SetupQuestions {
 
   /// One statement rules out the new outboxes of hundreds of tenants. If it fails, none is.
   std::set<std::string> tables_without_pages() const {
-    const QueryResult rows = brief_look(
-        session_, fmt::format(R"(SELECT outbox FROM unnest('{{{}}}'::oid[]) outbox
+    const QueryResult rows =
+        brief_look(session_, fmt::format(R"(SELECT outbox FROM unnest('{{{}}}'::oid[]) outbox
 WHERE NOT EXISTS (
   SELECT FROM unnest({}) member
   WHERE (pg_relation_size(member) = 0
     AND (SELECT relkind IN ('r', 'p') FROM pg_class WHERE oid = member)) IS NOT TRUE))",
-                              join(facts_.tables, ",", &OutboxFacts::oid), table_tree_sql("outbox")));
+                                         join(facts_.tables, ",", &OutboxFacts::oid),
+                                         table_tree_sql("outbox")));
     std::set<std::string> oids;
     for (std::size_t row = 0; row < rows.rows.size(); ++row) oids.insert(rows.text(row, "outbox"));
     return oids;

@@ -58,7 +58,7 @@ Result<RunningRelay::Presence> RunningRelay::await_presence() {
     if (!status_.has("name")) return Presence::absent;
     if (status_["failed"].is_true() && status_["phase"].text() == "stopped")
       return Presence::failed;
-    const bool is_patient = status_["under_repair"].is_true() &&
+    const bool is_patient = capabilities_of(pipeline_.sink()).only_in_service &&
                             activity_.now().mono - progress_at < kOtherInstancePatience;
     if (const std::string active = status_["active_relay"].text(); !active.empty() && !is_patient) {
       return fail(ErrorKind::fatal, "the relay at this control socket is a standby",
