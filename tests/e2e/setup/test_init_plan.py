@@ -1,4 +1,4 @@
-"""`init` shows a person a short plan, gives a program the SQL, and tells only of what it changes."""
+"""`init` shows a person a short plan, gives a program the SQL, and lists only what it changes."""
 
 from support.clients.keyboard import Keyboard
 from support.rigs.relay import binary, environment
