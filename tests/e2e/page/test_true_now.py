@@ -26,7 +26,7 @@ from support.rigs.status_page import (
     resize,
 )
 
-LIST = '[data-field="list"]'
+FOUND, LIST = '[data-field="trace"]', '[data-field="list"]'
 PLAIN = {"kafka": {"properties": {"compression.codec": "none"}}}
 BY_HAND = {"dead_letters": {"automatic_retry": "off"}}
 FOLLOWERS = 250
@@ -164,6 +164,13 @@ def test_a_key_is_released_by_keyboard_and_its_events_count_as_published(busy_ke
     published = relay.metrics()['outbox_events_published_total{pipeline="payments"}']
     assert published == FOLLOWERS + 1
 
+    for shown in (50, FOLLOWERS + 2):  # The other pipeline has sent one event.
+        click(browser, "#more-events")
+        recent = browser.wait_text("#recent", lambda text, n=shown: text.count("delivered") == n)
+    assert "waiting" not in recent and "dead letter" not in recent
+    enter(browser, "#event-id", browser.text("#recent td.id").upper())
+    browser.wait_text(FOUND, "✓ delivered", PATIENCE_S)
+
 
 @pytest.mark.usefixtures("overtaking")
 def test_a_retry_time_is_named_only_while_a_retry_will_come(refusing, browser):
@@ -190,6 +197,9 @@ def test_outages_show_no_old_figure_as_live(refusing, browser):
     kept, *others = letters_of(r.relay, "list")
     obeyed(r.relay, "dead-letters", "discard", *(str(each["number"]) for each in others))
     browser.wait_text("#overall", "1 dead letter", PATIENCE_S)
+    enter(browser, "#event-id", others[0]["event_id"])
+    browser.wait_text(FOUND, "▲ discarded", PATIENCE_S)
+    enter(browser, "#event-id", "")
 
     r.cluster.stop("immediate")
     browser.wait_text("#overall", lambda text: text == "✖ not ready", 30)
