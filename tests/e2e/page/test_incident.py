@@ -132,7 +132,8 @@ def test_a_key_that_is_also_another_events_id_comes_first(shop, browser):
 def test_discard_asks_first_and_a_pause_holds_events_back(shop, browser):
     shop.restart(token=READER, admin_token=ADMIN)
     key = "customer-4711"
-    number = shop.letter_of(shop.emit(key, "OrderPlaced", REFUSED))
+    event = shop.emit(key, "OrderPlaced", REFUSED)
+    number = shop.letter_of(event)
     shop.open_page(browser, ADMIN)
     click(browser, LIST + " button")
     browser.wait_text("#letter-content", f'its answer: cannot ship "{REFUSED}"')
@@ -146,11 +147,14 @@ def test_discard_asks_first_and_a_pause_holds_events_back(shop, browser):
     browser.wait_text("#letter-said", "✓ Discarded")
     assert shop.sql("SELECT count(*) FROM outrider.dead_letters") == [(0,)]
     click(browser, "#letter-close")
+    enter(browser, "#event-id", event)
+    browser.wait_text(FOUND, "▲ discarded")
 
     click(browser, PAUSE)
     browser.wait_text("#problems", "Paused by an operator")
     shop.emit(key, "OrderPaid", "paid")
     enter(browser, "#event-id", key)
+    browser.wait_text(FOUND, "with the key")
     click(browser, "#search-table")
     browser.wait_text(FOUND, lambda text: states(text)[-1:] == ["waiting"], PATIENCE_S)
     assert shop.arrived() == []

@@ -197,9 +197,6 @@ def test_outages_show_no_old_figure_as_live(refusing, browser):
     kept, *others = letters_of(r.relay, "list")
     obeyed(r.relay, "dead-letters", "discard", *(str(each["number"]) for each in others))
     browser.wait_text("#overall", "1 dead letter", PATIENCE_S)
-    enter(browser, "#event-id", others[0]["event_id"])
-    browser.wait_text(FOUND, "▲ discarded", PATIENCE_S)
-    enter(browser, "#event-id", "")
 
     r.cluster.stop("immediate")
     browser.wait_text("#overall", lambda text: text == "✖ not ready", 30)

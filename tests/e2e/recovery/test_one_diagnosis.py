@@ -131,13 +131,17 @@ def test_advice_names_one_pipeline_of_two(bare):
     assert own_status()["gaps"] == []
 
 
-def test_a_decision_outlasts_the_running_relay(bare):
+def test_a_decision_outlasts_the_running_relay(bare, browser):
     r = with_delivered_rows(bare(MESSAGES)).lose(rows_sql(2))
     r.configure({"delivery": {"on_slot_lost": "recreate"}}).start(timeout_s=PATIENCE_S)
     wait_until(r.gaps, PATIENCE_S, "a gap", 0.2)
     (step,) = commands_in(ask(r.relay, "status"))
+    browser.open(f"http://127.0.0.1:{r.relay.http_port}/")
+    browser.wait_text("#problems", "outrider repair", PATIENCE_S)
     (accept,) = commands_in(type_in(step, DECISION))
     assert commands_in(ask(r.relay, "status")) == [accept]
+    card = browser.wait_text("#problems", lambda text: "outrider repair" not in text, 30)
+    assert "gaps accept" in card
     r.stop()
     assert commands_in(ask(r.start(timeout_s=PATIENCE_S).relay, "status")) == [accept]
 
