@@ -7,6 +7,7 @@ Exit codes: 0 every line holds, 1 one does not.
 import argparse
 import statistics
 import sys
+import time
 
 from support.rigs.filled_outbox import fill_delivered, plain_join_sql
 
@@ -23,6 +24,8 @@ from support.servers.postgres_cluster import PostgresCluster
 
 MISSED = 100
 ROWS_A_LETTER = 200
+#: For so long the relay refuses by a topic's limit that it has just read.
+LIMITS_TRUSTED_S = 2.5
 REPAIR_RATIO_MAX = 1.5
 READ_SHARE_MAX = 1 / 20
 JOIN = "one join of the table with its receipts"
@@ -126,6 +129,7 @@ def _letters(stage, rows):
     numbers = [str(number) for (number,) in first[:100]]
     yield "`dead-letters discard`, 100", stage.command("dead-letters", "discard", *numbers)
     limit_records(1_000_000)
+    time.sleep(LIMITS_TRUSTED_S)
     yield "`dead-letters retry --all`", stage.command("dead-letters", "retry", "--all")
     assert stage.sql("SELECT count(*) FROM outrider.dead_letters") == [(0,)]
 
