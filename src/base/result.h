@@ -63,7 +63,7 @@ struct Error {
   std::string summary = {};
   std::string event = {};  ///< Names the first event that the error holds up; or empty.
   std::string fix = {};    ///< The SQL that `hint` advises, by itself; or empty.
-  std::string since = {};  ///< Of a gap: a time that is safe for `republish --since`; or empty.
+  std::string since = {};  ///< Of a gap: the time at which it begins; or empty.
 
   const std::string& headline() const { return summary.empty() ? message : summary; }
 };

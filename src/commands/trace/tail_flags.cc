@@ -17,7 +17,8 @@ void add_tail(CLI::App& app, CommandLine& line) {
     command->add_option("--" + name, flags.filters[name],
                         "only events with this " + name + " (may be repeated)");
   }
-  command->get_option("--state")->check(CLI::IsMember({"delivered", "dead_letter", "waiting"}));
+  command->get_option("--state")->check(
+      CLI::IsMember({"delivered", "dead_letter", "waiting", "discarded"}));
   command->add_option("-n,--last", flags.last, "begin with this many earlier events")
       ->capture_default_str()
       ->check(CLI::Range(0, 1'000));

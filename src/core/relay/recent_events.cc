@@ -151,6 +151,18 @@ void EventJournal::begin_run() {
   ++run_;
 }
 
+void EventJournal::discarded(const std::set<std::pair<std::string, std::string>>& events) {
+  for (Series* series : {&rows_, &retries_}) {
+    for (auto& [key, block] : series->blocks) {
+      for (Entry& entry : block.entries) {
+        if (entry.stage != EventStage::dead_letter || entry.discarded) continue;
+        const Texts texts = texts_of(block, entry);
+        entry.discarded = events.contains({std::string(texts[0]), std::string(texts[2])});
+      }
+    }
+  }
+}
+
 void EventJournal::producer_lost() {
   each_unsettled(rows_, [](std::uint64_t, Entry& entry) {
     if (entry.stage == EventStage::sent || entry.stage == EventStage::uncommitted) {
@@ -196,6 +208,7 @@ RecentEvent EventJournal::view(const Series& series, const Block& block, const E
           .stage = entry.stage,
           .reason = entry.reason,
           .retried = &series == &retries_,
+          .discarded = entry.discarded,
           .place = {entry.partition, entry.offset},
           .at = entry.at,
           .number = entry.number,

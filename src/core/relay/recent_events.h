@@ -14,8 +14,10 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/clock.h"
@@ -46,7 +48,8 @@ struct RecentEvent {
   EventStage stage = EventStage::none;
   /// Why the event became a dead letter, if it did.
   DeadLetterReason reason = DeadLetterReason::refused;
-  bool retried = false;  ///< True if this attempt is a retry of a dead letter.
+  bool retried = false;    ///< True if this attempt is a retry of a dead letter.
+  bool discarded = false;  ///< Its dead letter was discarded through this process.
   BrokerPlace place;
   WallTime at;  ///< When the event was blocked, sent, delivered or dead-lettered.
   /// The process-wide order, from 1, in which the event was delivered or dead-lettered; 0 while the
@@ -76,6 +79,8 @@ class EventJournal {
   /// Records that the event was delivered, or that its dead letter is durable.
   void settled(std::uint64_t sequence, BrokerPlace place, WallTime now);
   void producer_lost();
+  /// Marks the dead letters of these events, each given by its id and table, as discarded.
+  void discarded(const std::set<std::pair<std::string, std::string>>& events);
   /// After a reconnect, drops the pending events whose acknowledgement is no longer expected. If
   /// the checkpoint proves that the broker `committed` them, they are marked as completed instead.
   void rejoined(const std::function<bool(std::uint64_t)>& awaits, bool committed, WallTime now);
@@ -110,6 +115,7 @@ class EventJournal {
     std::array<std::uint8_t, 4> sizes{};
     EventStage stage = EventStage::none;
     DeadLetterReason reason{};
+    bool discarded = false;
 
     bool unsettled() const { return stage != EventStage::none && number == 0; }
   };

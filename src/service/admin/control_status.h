@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "service/admin/config_control.h"
+#include "core/relay/recent_events.h"
 #include "service/admin/control_target.h"
 #include "service/pipeline/supervised_pipeline.h"
 
@@ -57,8 +58,9 @@ class PipelineTarget final : public ControlTarget {
   void cancel_retry() override { current().relay().cancel_retry(); }
   bool hold_retries(bool on) override;
   void retry_parked_key(const std::string& key) override;
-  void note_discarded(const std::string& event_id) override {
-    current().observer().note_discarded(event_id);
+  void note_discarded(const std::set<std::pair<std::string, std::string>>& events) override {
+    for (const auto& [id, table] : events) current().observer().note_discarded(id);
+    current().journal()->discarded(events);
   }
   RetryProgress retry_progress() const override;
 

@@ -6,7 +6,9 @@
 
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/clock.h"
@@ -90,7 +92,8 @@ class ControlTarget {
   virtual bool hold_retries(bool on) = 0;
   /// A letter of this key is gone, so those behind it may be sent.
   virtual void retry_parked_key(const std::string& /*key*/) {}
-  virtual void note_discarded(const std::string& /*event_id*/) {}
+  /// Each event is given by its id and its table.
+  virtual void note_discarded(const std::set<std::pair<std::string, std::string>>& /*events*/) {}
   virtual RetryProgress retry_progress() const = 0;
 };
 

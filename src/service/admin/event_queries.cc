@@ -27,10 +27,14 @@ EventFacts facts_of(const RecentEvent& event) {
   return {.stage = event.stage, .reason = event.reason};
 }
 
-/// The state that the event had when the relay noted it.
+/// The state that this attempt has left the event in, as far as this relay knows.
 const char* noted_state(const RecentEvent& event) {
   EventFacts facts = facts_of(event);
-  if (event.stage == EventStage::dead_letter) facts.letter = EventFacts::Letter::stored;
+  if (event.discarded) {
+    facts.discarded = EventFacts::Discarded::yes;
+  } else if (event.stage == EventStage::dead_letter) {
+    facts.letter = EventFacts::Letter::stored;
+  }
   return state_of(fate_of(facts));
 }
 

@@ -294,14 +294,16 @@ class DiscardJob final : public BaseJob {
     if (!target_.hold_retries(true) || (discarded_ == 0 && place.unresolved() > 0)) {
       return;
     }
+    std::set<std::pair<std::string, std::string>> events;
     while (!cancelled_ && place.unresolved() < kUnresolvedMax) {
       const StoredLetter* letter = cursor_.next(now);
       if (letter == nullptr) break;
       place.discard(letter->number, now);
       if (letter->parked_key) target_.retry_parked_key(*letter->parked_key);
-      if (!letter->event_id.empty()) target_.note_discarded(letter->event_id);
+      if (!letter->event_id.empty()) events.emplace(letter->event_id, letter->table);
       ++discarded_;
     }
+    if (!events.empty()) target_.note_discarded(events);
     if ((cancelled_ || cursor_.ended()) && place.unresolved() == 0) finish();
   }
   void finish() {

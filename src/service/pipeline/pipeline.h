@@ -198,7 +198,7 @@ class Pipeline {
   const RelayLog& observer() const { return *observer_; }
   PipelineMeter& meter() { return *meter_; }
   const PipelineMeter& meter() const { return *meter_; }
-  const EventJournal* journal() const { return journal_; }
+  EventJournal* journal() const { return journal_; }
   SinkWords sink_words() const { return words_of(config_.sink()); }
   /// Null in a dry run, and once released; the last two also for another kind of sink.
   const DeliveryCounts* counts() const { return released() ? nullptr : sink_->counts(); }

@@ -130,13 +130,15 @@ def test_recent_events_list_a_released_event_once(traced):
     poison, follower = s.emit(key="same", too_large=True), s.emit(key="same")
     s.trace(follower, state="waiting", source="dead_letters")
 
-    def listed(query):
+    def listed(query, event=follower):
         events = json.loads(s.relay.get("/events?" + query)[1])["events"]
-        return [each["state"] for each in events if each["id"] == follower]
+        return [each["state"] for each in events if each["id"] == event]
 
     assert listed("last=10") == ["waiting"]
+    assert listed("last=10", poison) == ["dead_letter"]
     s.run("dead-letters discard", "--id", poison)
     s.run("dead-letters release", f"{PRIVATE}-same")
     s.expect_delivered(follower)
     assert listed("last=10") == ["delivered"]
     assert listed("after=0") == ["waiting", "delivered"]
+    assert listed("last=10", poison) == ["discarded"]

@@ -48,12 +48,14 @@ def test_verify_and_trace_of_recent_rows_read_a_twentieth_at_most(stage):
 
 def test_a_record_that_is_older_than_its_row_says_is_found_all_the_same(stage):
     ((early, time),) = stage.sql("SELECT id::text, created_at FROM outbox ORDER BY 2 LIMIT 1")
+    stage.stop()  # With another time the row has no receipt, and a relay would send it again.
     stage.sql("UPDATE outbox SET created_at = now() WHERE id = %s", (early,))
     try:
         assert Verification(stage.relay, 0, *HUNDREDTH).verdicts == {}
         assert json.loads(stage.command("trace", early, "--json").output)["source"] == "kafka"
     finally:
         stage.sql("UPDATE outbox SET created_at = %s WHERE id = %s", (time, early))
+        stage.start()
 
 
 def test_a_changed_recent_row_is_named_and_no_record_counts_twice(stage):

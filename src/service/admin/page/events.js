@@ -148,5 +148,6 @@ byId("search").addEventListener("submit", (event) => {
   event.preventDefault();
   const text = byId("event-id").value.trim();
   search = text ? { text, ofId: [], ofKey: [], notes: [], tableGaps: [] } : null;
-  if (search) runSearch(search); else showSearch();
+  showSearch();
+  if (search) runSearch(search);
 });
