@@ -9,14 +9,13 @@ import statistics
 import sys
 import time
 
-from support.rigs.filled_outbox import fill_delivered, plain_join_sql
-
 from audit.report import machine, markdown, plain, today, versions
 from bench import docs
 from bench.command_stage import DAYS, CommandStage
 from bench.sink_runs import all_hold
 from support.cleanup import wait_until
 from support.rigs.control import obeyed
+from support.rigs.filled_outbox import fill_delivered, plain_join_sql
 from support.rigs.relay import binary
 from support.rigs.sending import COMPLETE
 from support.servers.kafka_broker import KafkaBroker
@@ -30,6 +29,7 @@ REPAIR_RATIO_MAX = 1.5
 READ_SHARE_MAX = 1 / 20
 JOIN = "one join of the table with its receipts"
 PLAN, APPLY = "`repair`, the plan", "`repair --apply`"
+BACKDATED = "`repair --apply`, with a backdated row"
 VERIFY, RECENT = "`verify`", "`verify --since`, the last hundredth"
 DRY_RUN = ("cleanup", "--dry-run", "--set", "cleanup.retention_ms=86400000")
 # Neither autovacuum nor the index of random ids may decide how long the preparation takes.
@@ -89,7 +89,7 @@ def _miss_rows(stage, backdated):
 
 
 def _lost_slot(stage, rows):
-    _miss_rows(stage, backdated=1)
+    _miss_rows(stage, backdated=0)
     joins = [stage.cost(lambda: stage.sql(plain_join_sql(stage.slot))) for _round in range(3)]
     assert joins[0].output == [(MISSED,)], joins[0].output
     if len(stage.tables) == 1:
@@ -97,7 +97,11 @@ def _lost_slot(stage, rows):
         yield JOIN, next(each for each in joins if each.cpu_s == middle)
     yield PLAN, stage.command("repair", codes=(2,))
     yield APPLY, stage.command("repair", "--apply")
-    assert stage.kafka.count(stage.topic) == rows + MISSED, "the backdated row must be sent too"
+    assert stage.kafka.count(stage.topic) == rows + MISSED
+    stage.start(timeout_s=600).wait_verified()
+    _miss_rows(stage, backdated=1)
+    yield BACKDATED, stage.command("repair", "--apply")
+    assert stage.kafka.count(stage.topic) == rows + 2 * MISSED, "the backdated row is missing"
     stage.start(timeout_s=600).wait_verified()
     _miss_rows(stage, backdated=0)
     logged = len(stage.relay.log_text())
@@ -106,7 +110,7 @@ def _lost_slot(stage, rows):
         stage.start(timeout_s=600).relay.wait_for_log(COMPLETE, 600, logged)
 
     yield "An automatic repair, until ready", stage.cost(recover)
-    assert stage.kafka.count(stage.topic) == rows + 2 * MISSED
+    assert stage.kafka.count(stage.topic) == rows + 3 * MISSED
 
 
 def _letters(stage, rows):

@@ -143,12 +143,16 @@ Comparison::Comparison(const std::string& spill_directory, Progress progress)
 
 Result<> Comparison::add_row(const Row& row, const KafkaRecord* expected) {
   if (expected == nullptr) return given_.add(packed(row, {}));
-  packer_.reset().value(fingerprinter_.of_row(*expected));
+  const Fingerprint print = fingerprinter_.of_row(*expected);
+  may_have_row_[print.identity[0] % may_have_row_.size()] = true;
+  packer_.reset().value(print);
   return events_.add(pack_row(packer_, row).bytes());
 }
 
 Result<> Comparison::add_record(const KafkaRecord& record, RecordPlace place) {
-  packer_.reset().value(fingerprinter_.of_record(record)).value(Side::evidence);
+  const Fingerprint print = fingerprinter_.of_record(record);
+  if (!may_have_row_[print.identity[0] % may_have_row_.size()]) return {};
+  packer_.reset().value(print).value(Side::evidence);
   return events_.add(packer_.value(place.partition).value(place.offset).bytes());
 }
 

@@ -11,6 +11,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "commands/verify/evidence.h"
 #include "commands/verify/external_sort.h"
@@ -69,6 +70,8 @@ class Comparison {
   Fingerprinter fingerprinter_;
   Packer packer_;
   EventFacts unlisted_;
+  /// By the hash of an identity. It spares the sort most of the records that nobody asks about.
+  std::vector<bool> may_have_row_ = std::vector<bool>(std::size_t{1} << 23U);
   ExternalSort events_;  ///< Outbox rows and Kafka records, sorted by their hashes.
   /// Dead letters and unmappable rows, sorted by table and event id.
   ExternalSort given_;
