@@ -373,6 +373,10 @@ int ControlText::republish_result(const JsonDom& tree) const {
   if (!flags_.json) {
     std::printf("republished %s\n", counted(tree["delivered"], "event", "events").c_str());
   }
+  if (!flags_.json && tree.has("parked")) {
+    std::printf("stored %s behind the dead letters of their keys, to be sent after those\n",
+                counted(tree["parked"], "event", "events").c_str());
+  }
   if (!flags_.json && refused != "0") {
     std::printf("%s could not be sent; the relay's log has their ids and the reasons\n",
                 refused.c_str());

@@ -11,6 +11,7 @@ RepublishOrder order_for_rows(const std::string& table, const std::string& condi
   RepublishOrder order;
   order.table = table;
   order.where = condition;
+  order.are_missed = true;
   return order;
 }
 
@@ -26,13 +27,16 @@ Result<BatchResult> BatchSender::send(const Batch& batch) {
   OUTRIDER_TRY(const RepublishProgress sent, republish(batch));
   result.delivered = sent.delivered;
   result.refused = sent.refused;
+  result.held = sent.held;
+  result.parked = sent.parked;
   return result;
 }
 
 Result<RepublishProgress> BatchSender::republish(const Batch& batch) {
   if (batch.scope.empty()) return relay_.republish_missing({});
   const bool is_direct = batch.way == Batch::Way::direct;
-  if (is_direct && !capabilities_of(config_.sink()).only_in_service) {
+  // Only a relay that streams can store a row behind its parked key, so it sends what it can.
+  if (is_direct && batch.is_ahead() && !capabilities_of(config_.sink()).only_in_service) {
     return republish_here(order_for_rows(batch.table(), batch.condition()));
   }
   return relay_.republish_missing(
@@ -58,6 +62,7 @@ Result<BatchResult> BatchSender::ask_kafka(const Batch& batch) {
     OUTRIDER_TRY(const verify::ResendCounts sent, inquiry.send_missing());
     result.delivered = sent.republished;
     result.refused = sent.refused;
+    result.held = sent.behind_parked_key;
   }
   if (sequel.withholds) {
     OUTRIDER_TRY(result.withheld, sequel.recounts ? count(batch.scope)

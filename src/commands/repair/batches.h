@@ -53,6 +53,8 @@ struct Batch {
 struct BatchResult {
   std::uint64_t delivered = 0;
   std::uint64_t refused = 0;
+  std::uint64_t held = 0;            ///< Those of the refused that only wait for a parked key.
+  std::uint64_t parked = 0;          ///< They were stored behind the letters of their keys.
   std::uint64_t found_in_kafka = 0;  ///< They got receipts.
   /// The number of rows that wait for the operator, because they may have been delivered.
   std::optional<std::uint64_t> withheld;

@@ -70,6 +70,7 @@ Result<SlotHolder::State> OwnRelay::await_stream() {
 
 Result<RepublishProgress> OwnRelay::republish_missing(const MissingRows& rows) {
   RepublishOrder order;
+  order.are_missed = true;
   order.missing = !rows.ignores_receipts;
   if (order.missing) order.audit_age_max = age_of(made_at_, activity_);
   order.dry_run = rows.only_counts;

@@ -286,6 +286,11 @@ void RepairText::print_sent(const SentBatch& sent) {
                       fmt::format("{} row(s) had been delivered, and got receipts instead",
                                   result.found_in_kafka));
   }
+  if (result.parked > 0) {
+    print_repair_line("parked", fmt::format("{} row(s) wait behind dead letters of their keys, and "
+                                            "are sent after those",
+                                            result.parked));
+  }
   if (result.delivered == 0) return;
   print_repair_line(
       "sent",
@@ -374,11 +379,17 @@ Gap::Decision RepairText::decision_on(const std::vector<SentBatch>& late) const 
 std::vector<std::string> RepairText::advice_on_all(const std::vector<SentBatch>& late) const {
   std::vector<std::string> unsent;
   for (const SentBatch& sent : late) {
-    if (sent.result.refused > 0) {
+    if (sent.result.held > 0) {
+      unsent.push_back(fmt::format(
+          "{} row(s) stay in the outbox, because their keys are parked behind dead letters.\n"
+          "To send them, retry or discard those letters, and run: {}",
+          sent.result.held, apply_command(flags_.allow, false)));
+    }
+    if (sent.result.refused > sent.result.held) {
       unsent.push_back(
           fmt::format("{} row(s) were refused, and stay in the outbox.\nTo send them, remove the "
                       "cause, which a running relay logs, and run: {}",
-                      sent.result.refused, apply_command("", false)));
+                      sent.result.refused - sent.result.held, apply_command("", false)));
     }
     if (std::string advice = advice_on_unsent(sent); !advice.empty()) unsent.push_back(advice);
   }

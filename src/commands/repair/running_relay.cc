@@ -32,6 +32,8 @@ RepublishProgress republish_progress_of(const JsonDom& json) {
   progress.sent = json["sent"].as_uint64().value_or(0);
   progress.delivered = json["delivered"].as_uint64().value_or(0);
   progress.refused = json["refused"].as_uint64().value_or(0);
+  progress.held = json["held"].as_uint64().value_or(0);
+  progress.parked = json["parked"].as_uint64().value_or(0);
   if (json.has("search")) progress.search = search_report_of(json["search"]);
   if (json.has("waiting")) progress.waiting = transient(shown_text(json["waiting"].text()));
   return progress;
@@ -113,7 +115,7 @@ Result<SlotHolder::State> RunningRelay::await_stream() {
 }
 
 Result<RepublishProgress> RunningRelay::republish_missing(const MissingRows& rows) {
-  ControlArguments arguments = {{"pipeline", {pipeline_.name}}};
+  ControlArguments arguments = {{"pipeline", {pipeline_.name}}, {"are_missed", {"true"}}};
   if (!rows.ignores_receipts) {
     arguments["missing"] = {"true"};
     arguments["audit_age_max_ms"] = {std::to_string(age_of(made_at_, activity_).count())};

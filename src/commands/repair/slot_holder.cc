@@ -8,7 +8,7 @@ namespace outrider {
 Result<> RepublishWatch::check(const RepublishProgress& progress) {
   const MonoTime now = activity_.now().mono;
   const SearchReport search = progress.search.value_or(SearchReport());
-  const std::uint64_t settled = progress.delivered + progress.refused;
+  const std::uint64_t settled = progress.delivered + progress.refused + progress.parked;
   const std::uint64_t done = std::max(search.compared + settled, done_);
   const std::uint64_t more = done - std::exchange(done_, done);
   const bool waits = (progress.waiting && !search.is_at_server) || progress.sent > settled;

@@ -123,7 +123,9 @@ std::string text_resent(const ResendCounts& resent) {
   const auto add = [&text](std::uint64_t count, const char* label) {
     if (count > 0) text += count_line(count, label);
   };
-  add(resent.refused, "not republished: refused, see standard error");
+  add(resent.refused - resent.behind_parked_key, "not republished: refused, see standard error");
+  add(resent.behind_parked_key,
+      "not republished: the key is parked; retry or discard its dead letters, and run this again");
   add(resent.selected - std::min(resent.selected, resent.republished + resent.refused),
       "not republished: the row is gone, or the repair ended early");
   add(resent.held_back,

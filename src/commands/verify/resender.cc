@@ -72,6 +72,7 @@ Result<> Resender::run(const std::vector<PagedTable>& tables, std::size_t listed
 Result<> Resender::send(const PagedTable& table, const std::vector<std::string>& keys) {
   RepublishOrder order;
   order.where = "(" + join(identity_columns(table), ",") + ") IN ((" + join(keys, "),(") + "))";
+  order.are_missed = true;
   order.table = quote_table_name(table.name);
   OUTRIDER_TRY(const auto republish, Republish::create(activity_.loop(), log_, activity_.clock(),
                                                        config_, nullptr, order));
@@ -85,6 +86,7 @@ Result<> Resender::send(const PagedTable& table, const std::vector<std::string>&
     const std::uint64_t refused = after.refused - before.refused;
     counts_.republished += delivered;
     counts_.refused += refused;
+    counts_.behind_parked_key += after.held - before.held;
     if (after.done)
       return after.error ? Result<>(fail(*after.error)) : activity_.advance(delivered);
     if (delivered + refused > 0) progress_at = now.mono;

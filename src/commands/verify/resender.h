@@ -26,6 +26,7 @@ struct ResendCounts {
   std::uint64_t selected_missing = 0;
   std::uint64_t republished = 0;  ///< Resent rows that Kafka has acknowledged.
   std::uint64_t refused = 0;
+  std::uint64_t behind_parked_key = 0;  ///< Those of the refused that only wait for their key.
   /// Counts the rows not resent because their topic may be compacted and --allow-compacted is off.
   std::uint64_t held_back = 0;
 };

@@ -17,6 +17,10 @@ constexpr std::chrono::milliseconds kLetterTopicPause{1'000};
 /// so this step is added to the time of a different row that collides. Rows can collide because
 /// their indexes within a transaction shift when the set of outbox tables changes.
 constexpr std::chrono::microseconds kLetterShift{1};
+/// The place of a row that was read from its table is made of a time, with room for a page of rows.
+constexpr std::uint64_t kPlacesPerPage = 1'024;
+/// A missed row's letter is stored under this sequence, which no row of the stream has.
+constexpr std::uint64_t kMissedSequence = ~std::uint64_t{0};
 
 Error follows_parked_key() {
   return {ErrorKind::poison, "an earlier event of the key is parked", {}, {}};
@@ -73,6 +77,7 @@ void DeadLetterer::stream_joined(const StreamHandshake::Joined& joined) {
 void DeadLetterer::poll_store(Now now) {
   std::uint64_t sequence = 0;
   while (ports_.letter_writer->next_stored(sequence)) {
+    missed_.stored += sequence == kMissedSequence ? 1 : 0;
     if (tracker_.under_way(sequence, AckTracker::Place::dead_letters)) {
       tracker_.acknowledge(sequence);
       if (ports_.journal != nullptr) ports_.journal->settled(sequence, {}, now.wall);
@@ -258,7 +263,7 @@ void DeadLetterer::count_letter(const Draft& draft, std::uint64_t sequence, cons
                                 Now now) {
   const DeadLetter& letter = draft.letter;
   std::optional<Lane> lane;
-  if (letter.parked_key) {
+  if (letter.parked_key && ports_.foreign_lanes == nullptr) {
     lane = book_.lanes.lane_of(*letter.parked_key, draft.topic);
     book_.lanes.park(*lane, letter.row, letter.record != nullptr, now.mono + draft.wait);
   }
@@ -289,13 +294,28 @@ void DeadLetterer::count_letter(const Draft& draft, std::uint64_t sequence, cons
 Result<ProduceStatus> DeadLetterer::write_letter(DeadLetter letter, std::uint64_t sequence,
                                                  Now now) {
   if (handshake_.recovers_rows()) {
-    constexpr std::uint64_t kPlacesPerPage = 1'024;
     const Lsn stream = handshake_.position();
     const auto page = static_cast<std::uint64_t>(letter.commit_time.time_since_epoch().count()) -
                       bytes_between(letter.row.commit_lsn, stream);
     letter.row = {Lsn::from_wire(stream.to_wire() - 1), page * kPlacesPerPage + letter.row.index};
   }
   return ports_.letter_writer->store(letter, sequence, now);
+}
+
+/// The row is older than every transaction that is still open, so it is placed just before those.
+Result<std::optional<std::uint64_t>> DeadLetterer::store_missed(DeadLetter letter, Now now) {
+  const auto read_at = static_cast<std::uint64_t>(letter.commit_time.time_since_epoch().count());
+  missed_.last_index = std::max(missed_.last_index + 1, read_at * kPlacesPerPage);
+  letter.row = {Lsn::from_wire(tracker_.flushed_lsn().to_wire() - 1), missed_.last_index};
+  OUTRIDER_TRY(const ProduceStatus stored,
+               ports_.letter_writer->store(letter, kMissedSequence, now));
+  if (stored == ProduceStatus::busy) return std::optional<std::uint64_t>();
+  const Lane lane = book_.lanes.lane_of(letter.event.aggregate_id, letter.record->topic);
+  book_.lanes.park(lane, letter.row, true, now.mono);
+  retry_.letter_stored(lane, now);
+  ++counters_.followers;
+  ++counters_.dead_letters;
+  return std::optional(++missed_.taken);
 }
 
 Result<bool> DeadLetterer::store_letter(std::uint64_t sequence, const DeadLetter& letter, Now now) {

@@ -56,6 +56,15 @@ class DeadLetterer {
   /// The broker has rejected the record of a dead letter.
   Result<> letter_refused(Rejection error);
 
+  // A row that the stream has missed, and that another relay has read from its table.
+  bool knows_lanes() const { return book_.has_table && !book_.loader.is_loading(); }
+  bool has_parked(std::string_view key, std::string_view topic) const {
+    return book_.lanes.find(book_.lanes.lane_of(key, topic)) != nullptr;
+  }
+  /// Stores its letter behind those of its lane. Returns a ticket, or nothing if the store is busy.
+  Result<std::optional<std::uint64_t>> store_missed(DeadLetter letter, Now now);
+  bool has_stored_missed(std::uint64_t ticket) const { return ticket <= missed_.stored; }
+
   /// Queues a record that the sink has given back. It is answered by answer_refusals(), which is
   /// called once per event loop iteration; no row is taken meanwhile.
   void turned_down(TurnedDown report) { given_back_.queue.push_back(std::move(report)); }
@@ -90,6 +99,13 @@ class DeadLetterer {
     std::uint64_t sequence = 0;
     Error why;
     bool has_letter = false;
+  };
+
+  /// The letters of missed rows, which the store reports in their order.
+  struct Missed {
+    std::uint64_t taken = 0;
+    std::uint64_t stored = 0;
+    std::uint64_t last_index = 0;
   };
 
   /// A letter that is about to be written.
@@ -130,6 +146,7 @@ class DeadLetterer {
   DeadLetterRetry& retry_;
 
   GivenBack given_back_;
+  Missed missed_;
   DeadLetterRecord letter_record_;
   /// The error from the last failed send to the dead-letter topic. If set, the relay pauses before
   /// it sends the next dead letter.

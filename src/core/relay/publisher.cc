@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "core/ports/foreign_lanes.h"
 #include "core/relay/letter_reasons.h"
 #include "core/relay/recent_events.h"
 #include "core/route/topic_name.h"
@@ -73,6 +74,10 @@ Result<bool> Publisher::offer(const OutgoingRow& row, Now now) {
       return false;
     }
     return letters_.poisoned(row, reason_of_fault(row), *row.fault, now);
+  }
+  if (ports_.foreign_lanes != nullptr &&
+      ports_.foreign_lanes->holds_back(row.mapped.event.aggregate_id, row.mapped.record.topic)) {
+    return letters_.behind_parked_key(row, now);
   }
   if (const RefusalBook::Verdict* verdict = outlet_.refusals().verdict(row.place)) {
     return letters_.condemned(row, *verdict, now);

@@ -147,6 +147,12 @@ void Relay::retry_parked_keys() {
   sink_.forget_faults();
 }
 
+bool Relay::takes_missed_rows() const {
+  return (phase_ == Phase::streaming || phase_ == Phase::paused) && !stopping() &&
+         tenure_->handshake.ready() && !source_.traits().gives_older_rows &&
+         tenure_->publisher.letters().knows_lanes();
+}
+
 std::uint64_t Relay::pending_records() const {
   const bool row_waits = pending_.held && pending_.is_row();
   // While lost rows come again the one that waits is one of them.

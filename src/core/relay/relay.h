@@ -87,6 +87,19 @@ class Relay {
     return tenure_->publisher.letters().skip_state(sequence);
   }
 
+  /// True while it streams, and knows all parked keys. The next two calls require that.
+  bool takes_missed_rows() const;
+  bool has_parked(std::string_view key, std::string_view topic) const {
+    return tenure_->publisher.letters().has_parked(key, topic);
+  }
+  /// See DeadLetterer. A ticket is void once its tenure has ended.
+  Result<std::optional<std::uint64_t>> store_missed(const DeadLetter& letter, Now now) {
+    return tenure_->publisher.letters().store_missed(letter, now);
+  }
+  bool has_stored_missed(std::uint64_t ticket) const {
+    return tenure_->publisher.letters().has_stored_missed(ticket);
+  }
+
   /// Why rows wait although both links are up; nothing when they do not.
   Trouble trouble() const;
   /// Why it backs off from the sink, until that works again.
@@ -150,6 +163,8 @@ class Relay {
   bool rests_for_recovery() const;
   void serve_recovery(Now now);
   void serve_peers(Now now);
+  bool stream_awaits_older_rows() const;
+  void relieve_other_keys(Now now);
   void update_gate();
   void update_window(Now now);
 

@@ -18,6 +18,7 @@ namespace outrider {
 
 class EventJournal;
 class EventTracer;
+class ForeignLanes;
 class Peers;
 class ReceiptStore;
 class SlotReplacement;
@@ -46,6 +47,8 @@ struct RelayPorts {
   SlotReplacement* replacement = nullptr;
   /// Makes spans of events; null if spans are off.
   EventTracer* tracer = nullptr;
+  /// The keys that another relay has parked; null unless this one sends rows beside it.
+  const ForeignLanes* foreign_lanes = nullptr;
 };
 
 struct RelayOptions {

@@ -67,6 +67,8 @@ class RepublishJob final : public LetterJob {
     }
     json.name("sent").number(progress.sent).name("delivered").number(progress.delivered);
     json.name("refused").number(progress.refused);
+    if (progress.held > 0) json.name("held").number(progress.held);
+    if (progress.parked > 0) json.name("parked").number(progress.parked);
   }
 
   void finish(const RepublishProgress& progress) {
@@ -117,6 +119,8 @@ Result<RepublishOrder> republish_order_of(const ControlArguments& arguments) {
       *text->second = values.front();
     } else if (name == "missing") {
       order.missing = values.front() == "true";
+    } else if (name == "are_missed") {
+      order.are_missed = values.front() == "true";
     } else if (name == "audit_age_max_ms") {
       const std::chrono::milliseconds age(parse_number(values.front()).value_or(-1));
       if (age.count() < 0 || age > kAuditAgeMax) {

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <deque>
 #include <limits>
 #include <map>
 #include <utility>
@@ -26,40 +25,11 @@
 #include "service/pipeline/pipeline.h"
 #include "service/pipeline/pipeline_sink.h"
 #include "service/pipeline/relay_log.h"
+#include "service/pipeline/republish_letters.h"
 #include "service/pipeline/resend_notes.h"
 
 namespace outrider {
 namespace {
-
-/// A row that cannot be sent is where it was: in its table. So it is done with as soon as it came.
-class PassedOver final : public DeadLetterWriter {
- public:
-  ReceiptLedger* receipts = nullptr;
-
-  void open(const SlotIdentity&, Now) override {}
-  bool ready() const override { return true; }
-  const std::vector<ParkedKey>& parked_keys() const override { return none_; }
-  Result<> drive(Now) override { return {}; }
-  Result<ProduceStatus> store(const DeadLetter&, std::uint64_t sequence, Now) override {
-    receipts->withhold(sequence);
-    sequences_.push_back(sequence);
-    return ProduceStatus::accepted;
-  }
-  bool next_stored(std::uint64_t& sequence) override {
-    if (sequences_.empty()) {
-      return false;
-    }
-    sequence = sequences_.front();
-    sequences_.pop_front();
-    return true;
-  }
-  Trouble trouble() const override { return {}; }
-  std::optional<MonoTime> deadline() const override { return std::nullopt; }
-
- private:
-  std::vector<ParkedKey> none_;
-  std::deque<std::uint64_t> sequences_;
-};
 
 Result<std::vector<std::string>> conditions_of(const PagedTable& table,
                                                const PipelineConfig& config,
@@ -185,7 +155,7 @@ struct Republish::Parts {
   std::unique_ptr<PipelineSink> sink;
   std::unique_ptr<SchemaRegistry> registry;
   std::unique_ptr<RecordMapper> mapper;
-  PassedOver passed_over;
+  std::optional<RepublishLetters> letters;
   std::unique_ptr<SpanTracer> tracer;
   std::unique_ptr<ResendNotes> notes;
   std::unique_ptr<Relay> relay;
@@ -200,7 +170,7 @@ Republish::Republish(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
 Republish::~Republish() = default;
 
 Result<std::unique_ptr<Republish>> Republish::create(EventLoop& loop, Log& log, const Clock& clock,
-                                                     const PipelineConfig& given, const Relay* live,
+                                                     const PipelineConfig& given, Relay* live,
                                                      const RepublishOrder& order,
                                                      std::weak_ptr<Reconciler> reconciler,
                                                      HandlerQueue* handler_queue,
@@ -241,13 +211,15 @@ Result<std::unique_ptr<Republish>> Republish::create(EventLoop& loop, Log& log, 
     if (emit_span) parts->tracer = std::make_unique<SpanTracer>(config, emit_span);
     RelayPorts ports{*parts->source, parts->sink->events(), parts->sink->checkpoints(),
                      *parts->mapper, observer};
-    ports.letter_writer = &parts->passed_over;
+    const bool minds_keys = (order.missing || order.are_missed) && needs_dead_letter_table(given);
+    ports.letter_writer = &parts->letters.emplace(loop, parts->config, live, minds_keys);
+    ports.foreign_lanes = &*parts->letters;
     ports.receipts = parts->receipts.get();
     ports.tracer = parts->tracer.get();
     parts->notes = std::make_unique<ResendNotes>(loop, config, note, clock.now().wall);
     ports.journal = &parts->notes->journal();
     parts->relay = std::make_unique<Relay>(relay_options(config), ports);
-    parts->passed_over.receipts = &parts->relay->receipts();
+    parts->letters->set_receipts(parts->relay->receipts());
   }
   return std::unique_ptr<Republish>(new Republish(std::move(parts)));
 }
@@ -307,7 +279,9 @@ RepublishProgress Republish::progress() const {
   const RelayCounters& counters = parts.relay->counters();
   progress.sent = counters.events + counters.dead_letters;
   progress.delivered = counters.acknowledged;
-  progress.refused = counters.dead_letters;
+  progress.parked = parts.letters->parked();
+  progress.held = parts.letters->held();
+  progress.refused = counters.dead_letters - progress.parked;
   progress.waiting = parts.database_wait();
   if (!progress.waiting) {
     progress.waiting = parts.sink->broker_trouble();

@@ -1,11 +1,12 @@
 // Republish: rows that are still in the outbox tables, sent once more beside the live traffic.
 //
 // A small pipeline within the running relay: its own database session, producer and core, the same
-// mapping; slot, stored position and dead letters of the live one are not touched. Rows go in the
-// order of row_order.h, at least once, whatever delivery.guarantee says. A row that cannot be
-// sent is counted and passed over: it stays in its table. Thread: loop. Limits: kInFlightRecords
-// and kInFlightBytes. Errors: of the condition, of a topic, or of the database. A pattern's match
-// that cannot be read is an error too, once the other tables are done.
+// mapping; slot and stored position of the live one are not touched. Rows go in the order of
+// row_order.h, at least once, whatever delivery.guarantee says. A row that cannot be sent is
+// counted and passed over, and a missed one waits behind its parked key (republish_letters.h).
+// Thread: loop. Limits: kInFlightRecords and kInFlightBytes. Errors: of the condition, of a topic,
+// or of the database. A pattern's match that cannot be read is an error too, once the other tables
+// are done.
 #pragma once
 
 #include <chrono>
@@ -39,6 +40,7 @@ struct RepublishOrder {
   std::string until = {};
   std::string time_column = {};  ///< Empty: created_at, or else cleanup.time_column.
   bool missing = false;          ///< Those that a new reconciliation finds.
+  bool are_missed = false;       ///< They may never have been sent, as `missing` implies.
   /// For `repair`, which asks several times: an audit that began within this time is not repeated.
   std::optional<std::chrono::milliseconds> audit_age_max = std::nullopt;
 };
@@ -54,7 +56,9 @@ struct RepublishProgress {
   std::optional<std::uint64_t> matched;  ///< Nothing: not counted yet, or it took too long.
   std::uint64_t sent = 0;
   std::uint64_t delivered = 0;
-  std::uint64_t refused = 0;
+  std::uint64_t refused = 0;           ///< They stay in their table.
+  std::uint64_t held = 0;              ///< Those of them that only wait for a parked key.
+  std::uint64_t parked = 0;            ///< Stored behind the letters of their keys.
   Trouble waiting;                     ///< Why it does not go on.
   std::optional<SearchReport> search;  ///< Only if the order has `audit_age_max`.
   bool done = false;
@@ -68,7 +72,7 @@ class Republish {
 
   /// While `live` is paused by an operator this waits too; `live` is null or outlives it.
   static Result<std::unique_ptr<Republish>> create(EventLoop& loop, Log& log, const Clock& clock,
-                                                   const PipelineConfig& config, const Relay* live,
+                                                   const PipelineConfig& config, Relay* live,
                                                    const RepublishOrder& order,
                                                    std::weak_ptr<Reconciler> reconciler = {},
                                                    HandlerQueue* handler_queue = nullptr,

@@ -1,0 +1,18 @@
+// ForeignLanes tells a relay that sends missed rows which keys the slot's holder has parked.
+//
+// A row of such a key goes to the dead-letter writer with the reason `key_parked`. Thread: loop.
+#pragma once
+
+#include <string_view>
+
+namespace outrider {
+
+class ForeignLanes {
+ public:
+  virtual ~ForeignLanes() = default;
+
+  /// Also true while that is not known. The writer is then busy, and the row is offered again.
+  virtual bool holds_back(std::string_view key, std::string_view topic) const = 0;
+};
+
+}  // namespace outrider
