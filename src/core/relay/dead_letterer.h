@@ -72,7 +72,7 @@ class DeadLetterer {
   Result<> answer_refusals(Now now);
   /// Parks the keys that wait in the sink while others could pass, because the window is half full.
   void relieve_window(bool is_full, Now now);
-  /// Parks the keys that wait alone, so that a stop can confirm all that came after them.
+  /// Parks the keys that wait alone, so that a stop, a recovery or a snapshot can end.
   void relieve_stop(Now now);
   void producer_lost() { given_back_ = GivenBack{}; }
 

@@ -114,9 +114,7 @@ void Relay::turn(Now now) {
   note_what_works(now);
   serve_retry(now);
   pull_changes(now);
-  if (gate_.is_crowded() && !stopping()) {
-    tenure_->publisher.letters().relieve_window(!gate_.open(), now);
-  }
+  relieve_other_keys(now);
   tenure_->handshake.save_receipts(SaveMode::lazy);
   serve_recovery(now);
   serve_replacement(now);
@@ -528,6 +526,19 @@ void Relay::handle_end(Now now) {
   enter(Phase::stopped);
 }
 
+/// A recovery or a snapshot has given its rows, and new events wait until those are settled.
+bool Relay::stream_awaits_older_rows() const {
+  return source_.awaits_acknowledgement() && source_.traits().replays &&
+         source_.traits().gives_older_rows;
+}
+
+void Relay::relieve_other_keys(Now now) {
+  if (stopping()) return;
+  DeadLetterer& letters = tenure_->publisher.letters();
+  if (gate_.is_crowded()) letters.relieve_window(!gate_.open(), now);
+  if (tenure_->handshake.ready() && stream_awaits_older_rows()) letters.relieve_stop(now);
+}
+
 /// What is acknowledged behind an older record takes a few bytes, and comes twice after a crash: so
 /// kSpan times the limit bounds it. While lost rows come again the span is theirs already. What a
 /// Kafka transaction has accepted is committed before long.
@@ -787,8 +798,7 @@ void Relay::update_waking(Now now) {
   sink_.set_next_tick(phase_ == Phase::streaming ? source_.next_tick() : std::nullopt);
   sink_.expect_more(phase_ == Phase::streaming && !source_.awaits_acknowledgement() &&
                     !tenure_->publisher.retry().rows_wait());
-  sink_.set_stream_waiting(source_.awaits_acknowledgement() && source_.traits().replays &&
-                           source_.traits().gives_older_rows);
+  sink_.set_stream_waiting(stream_awaits_older_rows());
   sink_.set_waking(!read || *read > now.mono + kReportPatience);
 }
 

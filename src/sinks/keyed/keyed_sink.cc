@@ -162,7 +162,10 @@ void KeyedSink::take_delivery(QueuedMessage queued, std::uint64_t ticket, Now no
 
 /// Retries the messages of a send. If one of them may be at fault, they go in smaller batches.
 void KeyedSink::retry_batch(Flight& flight, const SendOutcome& outcome, Now now) {
-  const bool blameless = outcome.kind == SendOutcome::Kind::again;
+  // The receiver may want only one of several keys later, unless it has just said so of others.
+  const bool hides_key = outcome.is_asked_for && run_.new_waits.keys <= 1 &&
+                         std::ranges::count(flight.messages, false, &QueuedMessage::follows) > 1;
+  const bool blameless = outcome.kind == SendOutcome::Kind::again && !hides_key;
   const auto half = static_cast<std::uint32_t>((flight.messages.size() + 1) / 2);
   for (auto each = flight.messages.rbegin(); each != flight.messages.rend(); ++each) {
     if (!blameless) each->batch_max = half;

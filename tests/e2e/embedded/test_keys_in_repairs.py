@@ -1,5 +1,7 @@
 """A repair overtakes no parked key, and no waiting key holds a repair up."""
 
+import pytest
+
 from support.rigs.webhook_site import until
 
 EXIT_DECISION = 3
@@ -56,3 +58,25 @@ def test_a_row_that_is_sent_by_its_time_waits_behind_its_parked_key(make_site, h
     handler.script = lambda _call: None
     site.order("retry all")
     site.assert_arrivals([1, 5, 2, 3, 4])
+
+
+@pytest.mark.parametrize("batch", [1, 5])
+def test_a_key_that_waits_alone_does_not_hold_up_a_repair(make_site, handler, batch):
+    def script(call):
+        return "later 3600000" if any(event.key == "anna" for event in call.batch) else None
+
+    site = make_site(batch_events_max=batch).start()
+    site.write("anna", "anna")
+    site.assert_all_arrive_in_order()
+    lose_slot_and_purge(site, 1)
+    handler.script = script
+    site.write("anna", "ben", "anna", "ben")
+    site.start(wait_ready=False).relay.wait_for_log("on_failure: ")
+    site.command("repair", "--apply", "--allow", "repeats", "--timeout", "20", code=EXIT_DECISION)
+    site.write("ben", "cleo", "anna")
+    until(lambda: set(site.arrived()) == {1, 2, 4, 6, 7, 8}, "the other keys")
+    assert site.letters("reason") == {3: "postponed"}
+
+    handler.script = lambda _call: None
+    site.order("retry all")
+    site.assert_all_arrive_in_order()
