@@ -64,15 +64,16 @@ std::string reload_text(const JsonDom& result) {
   out += settings_line("applied", result["settings"]);
   out +=
       settings_line("NOT APPLIED until the process is restarted", result["needs_process_restart"]);
+  const std::string file = shown_text(result["file"].text());
   if (out.empty()) {
-    out = "nothing has changed\n";
+    out = file.empty() ? "the relay reads no configuration file, so nothing has changed\n"
+                       : "nothing has changed\n";
   } else if (unchanged > 0) {
     out += fmt::format("{} pipeline{} unchanged\n", unchanged, unchanged == 1 ? "" : "s");
   }
   for (const JsonDom& warning : result["warnings"].elements()) {
     out += fmt::format("warning: {}\n", shown_text(warning.text()));
   }
-  const std::string file = shown_text(result["file"].text());
   return file.empty() ? out : fmt::format("the relay has read {}\n{}", file, out);
 }
 

@@ -266,7 +266,9 @@ ExitCode RepairText::ask_about_suspects(const BatchResult& result) const {
 ExitCode RepairText::ask_order_or_repeats(const std::string& why) const {
   return print_decision(fmt::format(
       "{}\nNothing was sent. To keep the order at the risk of those repeats, run: {}\n"
-      "To repeat nothing, although missed rows may then come late, run: {}",
+      "To repeat nothing, although missed rows may then come late, run: {}\n"
+      "That starts the stream without the rows in doubt. You may then be asked again whether to "
+      "send them.",
       why, apply_command("repeats", flags_.resume), apply_command("late", flags_.resume)));
 }
 

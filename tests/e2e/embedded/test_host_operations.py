@@ -2,6 +2,7 @@
 
 import contextlib
 
+from support.rigs.control import socket_in
 from support.rigs.relay import EXIT_CONFIGURATION, EXIT_FATAL
 from support.rigs.webhook_site import until
 
@@ -75,6 +76,7 @@ def test_a_pause_has_the_scope_that_is_asked_for(make_site):
 def test_a_configuration_as_text_can_be_replaced(make_site):
     site = make_site()
     site.threads["AS_TEXT"] = "1"
+    socket_in(site.relay)
     site.start()
     assert "field pipelines is 1" in site.relay.log_text()
     site.pipeline["route"] = {"topik": "renamed"}
@@ -83,7 +85,7 @@ def test_a_configuration_as_text_can_be_replaced(make_site):
     assert refusal.startswith(f"error {EXIT_CONFIGURATION}") and "nothing has changed" in refusal
     assert site.order("reload") == "complete"
     site.pipeline["route"] = {"topic": "renamed"}
-    site.relay.write_config()
+    assert "reads no configuration file" in site.command("reload")
     assert site.order("reload text") == "complete"
     site.write("anna")
     assert site.call_with(1).batch[0].topic == "renamed"
