@@ -22,7 +22,7 @@ from support.servers.kafka_broker import KafkaBroker
 from support.servers.postgres_cluster import PostgresCluster
 
 MISSED = 100
-ROWS_A_LETTER = 200
+ROWS_A_LETTER = 100
 #: For so long the relay refuses by a topic's limit that it has just read.
 LIMITS_TRUSTED_S = 2.5
 REPAIR_RATIO_MAX = 1.5
@@ -126,11 +126,11 @@ def _letters(stage, rows):
     limit_records(1_000)
     stage.configure({"dead_letters": {"retry_first_ms": 600_000}})
     stage.configure({"kafka": {"properties": {"compression.codec": "none"}}}).start(timeout_s=600)
-    stage.write_rows(1, 2 * count, key="'refused-' || n", size=1_200)
-    wait_until(lambda: stored() == 2 * count, 600, "the dead letters", 0.5)
+    stage.write_rows(1, count, key="'refused-' || n % 5000", size=1_200)
+    wait_until(lambda: stored() == count, 120, "the dead letters", 0.5)
     yield "`dead-letters list`", stage.command("dead-letters", "list")
-    first = stage.sql(f"SELECT number FROM outrider.dead_letters ORDER BY 1 LIMIT {count}")
-    numbers = [str(number) for (number,) in first[:100]]
+    first = stage.sql("SELECT number FROM outrider.dead_letters ORDER BY 1 LIMIT 100")
+    numbers = [str(number) for (number,) in first]
     yield "`dead-letters discard`, 100", stage.command("dead-letters", "discard", *numbers)
     limit_records(1_000_000)
     time.sleep(LIMITS_TRUSTED_S)
