@@ -213,15 +213,15 @@ std::string dead_letter_row(const JsonDom& letters, bool polled) {
   return status_row("dead letters", out) + waiting_row(letters);
 }
 
-std::string stuck_event_rows(const JsonDom& event) {
+std::string stuck_event_rows(const JsonDom& event, const std::string& flags) {
   if (!event.has("event_id")) return "";
   return status_row("stuck event",
                     fmt::format("{} (topic {}), {} in {} s; the last: {}", event["event_id"].text(),
                                 event["topic"].text(), with_noun(event["attempts"], "attempt"),
                                 event["seconds"].text(), event["message"].text())) +
-         status_row("  remedy",
-                    "if the event itself is the cause, make it a dead letter with "
-                    "outrider skip");
+         status_row(
+             "  remedy",
+             "if the event itself is the cause, make it a dead letter with: outrider skip" + flags);
 }
 
 /// Shows what the error of a stop says beyond its cause and its remedy, which stand above. The
@@ -294,10 +294,11 @@ std::string gap_rows(const std::vector<JsonDom>& gaps, const std::string& shown_
   return out + status_row("gaps", fmt::format("{} in all; see outrider gaps list", gaps.size()));
 }
 
-std::string pipeline_rows(const JsonDom& pipeline) {
+/// `flags` leads a command to this pipeline.
+std::string pipeline_rows(const JsonDom& pipeline, const std::string& flags) {
   return source_rows(pipeline) + backlog_rows(pipeline) + counter_rows(pipeline["counters"]) +
          dead_letter_row(pipeline["dead_letters"], pipeline["mode"].text() == "polling") +
-         trouble_rows(pipeline) + stuck_event_rows(pipeline["stuck_event"]) +
+         trouble_rows(pipeline) + stuck_event_rows(pipeline["stuck_event"], flags) +
          connection_rows(pipeline["connections"]) +
          gap_rows(pipeline["gaps"].elements(), pipeline["fault"]["remedy"].text()) +
          problem_rows(pipeline["table_problems"], "table problem", "table problems",
@@ -345,7 +346,10 @@ std::string file_flag_row(const JsonDom& pipeline, const std::string& file_flag)
 std::string status_text(const JsonDom& status, const std::string& file_flag) {
   std::string out;
   for (const JsonDom& pipeline : by_urgency(status)) {
-    out += summary_rows(pipeline) + file_flag_row(pipeline, file_flag) + pipeline_rows(pipeline);
+    const std::string flags = (file_flag.empty() ? "" : " " + file_flag) + " --pipeline " +
+                              shell_word(pipeline["name"].text());
+    out += summary_rows(pipeline) + file_flag_row(pipeline, file_flag) +
+           pipeline_rows(pipeline, flags);
   }
   out += fmt::format("outrider {}, process {}, up {} s\n", shown_text(status["version"].text()),
                      status["pid"].text(), status["uptime_s"].text());

@@ -130,6 +130,7 @@ struct StoredLetter {
   /// kFollowersCountedMax, or else the number of the letter behind which this one waits.
   std::optional<std::int64_t> followers = {};
   std::optional<std::int64_t> behind = {};
+  bool was_republished = false;  ///< Its event was delivered from its row. Known with the content.
 };
 
 }  // namespace outrider

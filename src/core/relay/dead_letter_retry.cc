@@ -118,6 +118,18 @@ void DeadLetterRetry::prepare(Now now) {
       ++progress_.skipped;
       continue;
     }
+    // The stored copy could follow a corrected row, and undo it. Since ids can come again, only a
+    // person can tell that the letter is not needed.
+    if (run_->automatic && letter.stored.was_republished && !only_waits(letter.stored.reason)) {
+      count_refusal(letter,
+                    {.kind = ErrorKind::poison,
+                     .message = "its row was republished, so the relay does not send this copy by "
+                                "itself: discard it, or retry it to send it as well",
+                     .hint = {},
+                     .code = "REPUBLISHED"},
+                    false, now, std::chrono::milliseconds(config_.retry_max_ms));
+      continue;
+    }
     const Result<> made = book_.records.complete(letter.stored);
     if (!made && made.error().kind == ErrorKind::transient) {
       // While the schema registry is being asked, the letter is prepared again in each turn. A

@@ -20,6 +20,13 @@ constexpr char kContentColumns[] = "d.key, d.payload, d.header_names, d.header_v
 constexpr char kEmptyContentColumns[] =
     "NULL::bytea AS key, NULL::bytea AS payload, '{}'::bytea[] AS header_names, "
     "'{}'::bytea[] AS header_values, ''::bytea AS raw_row";
+// The column `sent_at` is absent until `init` has added it.
+constexpr char kRepublishedColumn[] = R"(, EXISTS (
+  SELECT FROM outrider.discards x
+  WHERE (x.system_id, x.slot, x.commit_lsn, x.index_in_transaction, x.commit_time)
+      = (d.system_id, d.slot, d.commit_lsn, d.index_in_transaction, d.commit_time)
+    AND pg_catalog.to_jsonb(x) ->> 'sent_at' IS NOT NULL
+  OFFSET 0) AS republished)";
 constexpr char kBytesWithoutContent[] =
     "d.bytes - coalesce(octet_length(d.payload), 0) - octet_length(d.raw_row)";
 
@@ -192,6 +199,8 @@ std::optional<StoredLetter> read_letter(const QueryResult& rows, std::size_t row
     letter.followers = number("followers");
     letter.behind = number("behind");
   }
+  letter.was_republished = std::ranges::count(rows.columns, "republished") > 0 &&
+                           rows.text(row, "republished") == std::string_view("\1", 1);
   letter.matches = std::ranges::count(rows.columns, "matches") == 0 ||
                    rows.text(row, "matches") == std::string_view("\1", 1);
   return letter;
@@ -212,6 +221,7 @@ Statement fetch_statement(const SlotIdentity& identity, const LetterFetch& fetch
   const std::string wanted = conditions(statement, filter);
   std::string columns = kFetchedColumns;
   columns += filter.without_content ? kEmptyContentColumns : kContentColumns;
+  if (fetch.has_discards && !filter.without_content) columns += kRepublishedColumn;
   if (filter.with_queue) columns += queue_columns(fetch.parks_by_topic);
   std::string from = "outrider.dead_letters d";
   std::string where = range + wanted;

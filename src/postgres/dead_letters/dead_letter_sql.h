@@ -91,6 +91,7 @@ struct LetterFetch {
   std::uint32_t count = 0;
   std::uint32_t attempts_max = 0;  ///< Only for due_only.
   bool parks_by_topic = false;     ///< Only for with_queue.
+  bool has_discards = false;       ///< The table of discards can be read.
 };
 
 Statement fetch_statement(const SlotIdentity& identity, const LetterFetch& fetch);

@@ -315,7 +315,8 @@ Result<> DeadLetterTable::send_work(Now now) {
     return run(refusals());
   }
   under_way_ = 1;
-  const auto& fetch = std::get<LetterFetch>(first);
+  LetterFetch fetch = std::get<LetterFetch>(first);
+  fetch.has_discards = has_discards_;
   return run(reads_discards(fetch) ? settled_rows_statement(*identity_, fetch)
                                    : fetch_statement(*identity_, fetch));
 }

@@ -110,7 +110,7 @@ void EventAnswer::judge(const PipelineConfig& config) {
     message.insert(message.size() - 1, " when its dead letter was retried");
   }
   if (fate == Fate::republished && number) {
-    message += fmt::format(" Its dead letter {} is still kept, and can be discarded.", *number);
+    message += fmt::format(" Its dead letter {} is still kept: discard it.", *number);
   }
   if (fate == Fate::receipted || fate == Fate::republished) {
     topic.clear();  // It is that of the present route, or of an attempt that failed.

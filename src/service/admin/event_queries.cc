@@ -201,6 +201,8 @@ void judge_events(const SupervisedPipeline& supervised, std::vector<EventAnswer>
   const Pipeline& pipeline = supervised.current();
   const std::string cause = unready_cause(supervised);
   const std::string_view front = oldest_unsettled_id(pipeline);
+  const std::optional<StuckEvent> stuck =
+      pipeline.released() ? std::nullopt : pipeline.relay().stuck_event();
   for (EventAnswer& event : events) {
     const KafkaProducerSink* const kafka = pipeline.kafka();
     const Trouble of_topic = kafka != nullptr ? kafka->topic_trouble(event.topic) : Trouble();
@@ -211,7 +213,7 @@ void judge_events(const SupervisedPipeline& supervised, std::vector<EventAnswer>
     if (fate == Fate::topic_fails) {
       event.cause = describe(*of_topic);
     } else if (is_under_way(fate) || fate == Fate::backlog || fate == Fate::unconfirmed) {
-      event.cause = cause;
+      event.cause = stuck && stuck->id == event.id ? describe(stuck->error) : cause;
       if (event.state == event_state::kWaiting && front != event.id) event.behind = front;
     }
   }
