@@ -103,7 +103,7 @@ void print_planned_rows(const RepairFindings& found, const RepairPlan& plan) {
 std::string sent_rows_words(const Batch& batch) {
   if (batch.way == Batch::Way::kafka) return "that Kafka lacked";
   if (batch.rows == Batch::Rows::missing) return "without a receipt";
-  const std::string table = "of " + batch.table();
+  std::string table = "of " + batch.table();
   if (batch.rows == Batch::Rows::recent) return table + " without a receipt";
   if (batch.rows == Batch::Rows::ahead_unreceipted) return table;
   return table + " by their time (each may be a repeat)";

@@ -73,8 +73,11 @@ Result<std::set<std::uint32_t>> TopicCheck::lacking_topics() {
   const auto take = [&](const Row& row, const Mismatch& mismatch, const EventFacts& aside) {
     const Status status =
         judge(row.facts, mismatch.kind, {.progress = progress_, .aside = aside}).status;
+    // A slot shows only that a row may be unsent, where polling's mark shows that it is.
+    const bool may_be_sent =
+        status == Status::not_yet_relayed && progress_.state != RelayProgress::State::polling;
     if (row.facts.topic != kNoTopic &&
-        (status == Status::undecidable || status == Status::differing)) {
+        (status == Status::undecidable || status == Status::differing || may_be_sent)) {
       topics.insert(row.facts.topic);
     }
     return Result<>();

@@ -37,7 +37,7 @@ std::optional<FaultFacts::DeadLetters> dead_letter_facts(const Pipeline& pipelin
   const auto last = std::ranges::find_if(recent, [&](const RecentTroubles::Letter& each) {
     const auto same = [&each](const auto& count) { return count.first == to_string(each.reason); };
     return !each.resolved && (uncounted || summary->by_reason.empty() ||
-                               std::ranges::any_of(summary->by_reason, same));
+                              std::ranges::any_of(summary->by_reason, same));
   });
   if (last != recent.end() && pipeline.active_relay().empty()) {
     letters.last_event = last->event_id;

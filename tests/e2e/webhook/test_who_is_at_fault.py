@@ -162,8 +162,9 @@ def test_a_stuck_event_is_named_and_skipped_on_a_quiet_night(make_site, receiver
     site.write("a", "a")
     stuck = until(lambda: site.status()["stuck_event"], "the event to be named")
     assert (stuck["event_id"], stuck["code"]) == (site.id_of(1), code) and stuck["attempts"] > 1
-    advice = f"outrider skip -c {site.relay.config_path} --pipeline "
-    assert all(word in site.command("status") for word in (site.id_of(1), advice))
+    advice = f"outrider skip -c '{site.relay.config_path}' --pipeline "
+    status = site.command("status")
+    assert site.id_of(1) in status and advice in status, status
     traced = json.loads(site.relay.get("/trace?id=" + site.id_of(1))[1])
     assert traced["pipelines"][0]["events"][0]["cause"].startswith(stuck["message"])
     assert site.id_of(1) in site.command("skip", site.id_of(2), code=EXIT_CONFIGURATION)
