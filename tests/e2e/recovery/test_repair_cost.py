@@ -107,6 +107,6 @@ def test_a_terminal_is_told_what_a_slow_search_does(sending):
     with contextlib.closing(psycopg2.connect(r.cluster.dsn(r.dbname))) as locker:
         locker.cursor().execute("LOCK TABLE outbox")
         with Keyboard(words, env=environment()) as terminal:
-            terminal.expect("is missing.*comparing the recent rows with their receipts")
+            terminal.expect("was lost.*comparing the recent rows with their receipts")
             locker.rollback()
             assert terminal.exit_code() == NEEDS_APPLY, terminal.screen
