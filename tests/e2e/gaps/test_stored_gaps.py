@@ -86,7 +86,9 @@ def test_a_gap_passes_to_the_standby_and_so_does_its_end(watched):
         r.relay.freeze()
         r.sql("SELECT pg_terminate_backend(%s)", (r.slot_state()["active_pid"],))
         wait_until(lambda: other.role() == "active", 30, "the standby to take over")
-        assert wait_gaps(other) == gaps
+        # Each relay's advice names its own file.
+        own_files = repr(wait_gaps(other)).replace(other.config_path, r.relay.config_path)
+        assert own_files == repr(gaps)
         r.relay.thaw()
         wait_until(lambda: r.relay.role() == "standby", 30, "the first relay to stand by")
         obeyed(r.relay, "gaps", "accept", "--all")  # The standby passes it on.

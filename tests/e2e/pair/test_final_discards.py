@@ -64,21 +64,17 @@ def test_a_retry_ends_with_its_tenure(pair, delivery):
     assert retry.result()[0] != EXIT_OK and "another relay" in str(retry.result())
 
 
-def test_a_former_holder_refuses_a_retry_and_names_the_active_relay(pair):
+def test_a_former_holder_passes_a_retry_on_to_the_active_relay(pair):
     r = with_mended_letters(pair(), 1)
     r.depose_first()
     r.second.wait_ready(PATIENCE_S)
     r.first.thaw()
     r.first.wait_role("standby")
-
-    def names_it():
-        outcome = command(r.first, "dead-letters", "retry", "--all", "--timeout", "3s")
-        assert outcome[0] != EXIT_OK and "nothing was done" in str(outcome)
-        return f"http://127.0.0.1:{r.second.http_port}" in str(outcome)
-
-    wait_until(names_it, PATIENCE_S, "the active relay's address", 0.2)
+    assert obeyed(r.first, "dead-letters", "retry", "--all")["delivered"] == 1
+    retried = "outbox_dead_letters_retried_total"
+    assert (r.first.metric(retried), r.second.metric(retried)) == (0, 1)
     assert r.second.stop() == EXIT_OK
-    assert r.read_through("last") == ["last"] and len(r.letters()) == 1
+    assert r.read_through("last") == ["1", "last"] and not r.letters()
 
 
 def test_a_replay_does_not_send_a_discarded_event(pair):

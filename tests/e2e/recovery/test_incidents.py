@@ -8,8 +8,8 @@ import pytest
 from audit.incidents import INCIDENTS, Incident
 from support.rigs.neighbours import outrider
 
-# The log quotes a command without the relay's file. A command's own advice is a whole line.
-COMMAND = re.compile(r'run \\?"outrider (?P<quoted>[\w -]+)|: outrider (?P<whole>.+)')
+# The log quotes a command. A command's own advice is a whole line.
+COMMAND = re.compile(r'(?:run|with) \\?"outrider (?P<quoted>[^"\\]+)|: outrider (?P<whole>.+)')
 IN_CI = ("new_server", "connector_with_an_advanced_slot")
 
 
@@ -25,10 +25,9 @@ def test_the_messages_lead_to_the_repair(victim_postgres, victim_kafka, name):
         while advised := COMMAND.search(message):
             commands.append(advised[0])
             assert len(commands) <= 2, commands
-            if advised["whole"]:
-                done = outrider(*shlex.split(advised["whole"]), code=None)
-            else:
-                done = outrider(*advised["quoted"].split(), *incident.flags, code=None)
+            words = shlex.split(advised["whole"] or advised["quoted"])
+            # The log names the relay's file, but none of its other flags.
+            done = outrider(*words, *(incident.flags[2:] if advised["quoted"] else []), code=None)
             print(done.stdout, done.stderr)
             message = done.stdout
             incident.restart()

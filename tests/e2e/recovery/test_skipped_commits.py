@@ -74,7 +74,7 @@ def test_deleted_rows_stop_every_start_until_a_repair(webhook, major):
         assert bank.slot("confirmed_flush_lsn") == position
         assert "skips commits" in bank.check(69)["found"]
         status = bank.status()
-        assert re.search('can bring deleted rows back.*otherwise run "outrider repair', status)
+        assert re.search('can bring deleted rows back.*otherwise .* "outrider repair', status)
         plan = bank.run("repair", code=2).stdout
         assert "skips commits" in plan and "can bring deleted rows back" in plan
         assert bank.give_up_gap() == missed
