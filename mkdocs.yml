@@ -98,6 +98,7 @@ nav:
       - docs/reference/dead-letters.md
       - docs/reference/receipts.md
       - docs/reference/recovery.md
+      - docs/reference/without-receipts.md
       - docs/reference/metrics.md
       - docs/reference/alerts.md
       - docs/reference/errors.md
