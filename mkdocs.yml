@@ -112,7 +112,6 @@ nav:
       - docs/internals/adding-a-sink.md
       - docs/internals/dependencies.md
       - docs/internals/stored-formats.md
-      - docs/internals/failure-modes.md
   - Design notes:
       - Overview: docs/internals/design/README.md
       - docs/internals/design/program.md

@@ -74,11 +74,6 @@ def print_report(asked, results):
     if not failures and done < asked.faults:
         return [], [f"only {done} faults took effect"]
     if asked.write_docs:
-        listed = "".join(f"\n- {text}" for text in failures)
-        parts = [f"```sh\n{_command_of(asked)}\n```", f"{versions}; {report.machine()}."]
-        parts.append(docs.summary(both[0]))
-        parts.append(f"Does not hold:\n{listed}" if failures else "Everything holds.")
-        mark = f"nats {asked.nats}" if asked.sink == "nats" else asked.sink
-        docs.replace_results(mark, "\n\n".join(parts) + "\n")
+        docs.write_row(_command_of(asked), versions, report.machine(), results, done, failures)
         print(f"{docs.PATH} is written")
     return failures, []

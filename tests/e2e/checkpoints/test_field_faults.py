@@ -1,6 +1,6 @@
 """Faults that users of other relays reported, named after what they saw: slot and server.
 
-docs/internals/failure-modes.md is the whole list with the proof of each; the first test checks it.
+tests/failure-modes.md is the whole list with the proof of each; the first test checks it.
 test_field_faults_delivery.py has rows, topics and Kafka.
 """
 
@@ -23,7 +23,7 @@ from support.rigs.rig import first_appearances
 
 pytestmark = pytest.mark.usefixtures("reporting")
 
-PAGE = os.path.join(ROOT, "docs/internals/failure-modes.md")
+PAGE = os.path.join(ROOT, "tests/failure-modes.md")
 LSN = r"[0-9A-F]+/[0-9A-F]+"
 
 

@@ -1,6 +1,6 @@
 """Faults that users of other relays reported, named after what they saw: rows, topics and Kafka.
 
-docs/internals/failure-modes.md has the whole list.
+tests/failure-modes.md has the whole list.
 """
 
 import os
