@@ -16,7 +16,7 @@ import sys
 import pytest
 
 from audit import __main__ as command
-from audit import plan, report
+from audit import docs, plan, report
 from audit.episode import Options
 from audit.plan import EpisodePlan, Step
 from audit.runner import TESTS
@@ -199,6 +199,30 @@ def test_at_least_once_allows_few_duplicates_per_kill():
     ("--relay-command other", 10), ("--duplicates-per-kill 0", 0)])
 def test_receipts_allow_the_duplicates_between_two_of_their_writes(words, allowed):
     assert report.duplicates_allowed(vars(command.parser().parse_args(words.split()))) == allowed
+
+
+def test_the_manual_has_one_row_for_each_run_of_one_build(tmp_path, monkeypatch):
+    page = tmp_path / docs.PATH
+    page.parent.mkdir(parents=True)
+    page.write_text("Before\n<!-- results: audits -->\n<!-- end -->\nAfter\n")
+    monkeypatch.setattr(docs, "ROOT", str(tmp_path))
+
+    def rows_after(build, seed, **counts):
+        state = State(None, vars(command.parser().parse_args([])))
+        state.facts = {"versions": f"{build}, Kafka 4", "machine": "2 cores", "episodes": 2}
+        for index in (0, 1):
+            state.add(result_of(index, faults=[fault("relay_kill", 4, steady=True)], **counts))
+        docs.write_docs([state], lambda _asked: f"./dev audit --seed {seed}")
+        assert page.read_text().endswith(f"with {build}; 2 cores.\n<!-- end -->\nAfter\n")
+        return re.findall(r"^\| `.*", page.read_text(), flags=re.M)
+
+    (failed,) = rows_after("a", 1, lost=3)
+    assert "| 6 |" in failed and "**fails:**" in failed
+    assert rows_after("a", 2)[0] == failed
+    mended, _second = rows_after("a", 1, committed=600, duplicates=4)
+    assert mended == ("| `--seed 1` | Kafka 4 | 2 | 1,200 | 0 | 0 "
+                      "| 8 (4 a kill under steady load) | holds |")
+    assert len(rows_after("b", 2)) == 1
 
 
 def test_after_sigterm_no_duplicate_is_allowed():
