@@ -1,7 +1,7 @@
 // Report: prints one pipeline's findings as they come, then its summary, as text or JSON lines.
 //
 // Keeps only counts, from which the exit code follows. Writes to standard output; never prints a
-// key, payload or header. The format is described in docs/guides/verifying.md.
+// key, payload or header. The format is in docs/reference/control-protocol.md.
 #pragma once
 
 #include <cstdint>

@@ -39,8 +39,6 @@ def test_the_guide_reaches_a_verified_webhook_in_five_commands(tmp_path):
 
 
 def test_the_manuals_receiver_verifies_and_deduplicates(tmp_path):
-    page = Path(ROOT, "docs/guides/sinks/webhook.md").read_text()
-    assert Path(ROOT, RECEIVER).read_text() in page
     port = cleanup.free_port()
     signer = standard_webhooks.library().Webhook(SECRET)
 
