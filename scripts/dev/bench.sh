@@ -38,7 +38,20 @@ bench_part() {
   run env PYTHONPATH=tests "$PYTHON" -m "bench.$1" "${@:2}"
 }
 
-# bench [quick|figures|full|list|report|docs] [OPTION…], and micro: the hot path's pieces alone.
+# share_shipped_librdkafka: the relays that were built here load the packages' librdkafka, so that
+# the guard covers what ships. A binary that the user has named finds its own.
+share_shipped_librdkafka() {
+  [[ -z ${OUTRIDER_BIN:-} || -z ${RELEASED_BIN:-} ]] || return 0
+  local folder
+  if ! folder=$(PYTHONPATH=tests "$PYTHON" -m support.downloads.shipped_librdkafka); then
+    say "the packages' librdkafka cannot be had, so the system's is measured"
+    return 0
+  fi
+  [[ -n ${OUTRIDER_BIN:-} ]] || export BENCH_LIBRARIES=$folder
+  [[ -n ${RELEASED_BIN:-} ]] || export BENCH_RELEASED_LIBRARIES=$folder
+}
+
+# bench [quick|targets|figures|full|list|report|docs] [OPTION…], and micro: the hot path's pieces alone.
 command_bench() {
   if [[ ${1:-} == micro ]]; then
     # shellcheck disable=SC2086
@@ -67,9 +80,10 @@ command_bench() {
   [[ -n ${OUTRIDER_BIN:-} ]] || build release outrider
   build release bench_programs
   [[ -n ${RELEASED_BIN:-} ]] || released --optimised
+  share_shipped_librdkafka
   local code=0
   export OUTRIDER_BIN=${OUTRIDER_BIN:-$PWD/build/release/src/app/outrider}
   run env PYTHONPATH=tests "$PYTHON" -m bench "$@" || code=$?
-  if (($# < 2)); then bench_part recovery || code=$?; fi
+  if (($# < 2)) && [[ ${1:-} != targets ]]; then bench_part recovery || code=$?; fi
   return "$code"
 }

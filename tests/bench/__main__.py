@@ -1,6 +1,7 @@
 """./dev bench: every relay on the same rows, in turns, each run audited.
 
-Exit codes: 0 every line that must hold does, 1 one does not, 2 one could not be measured.
+Exit codes: 1 for a regression against the last release, or if this build did not deliver every
+event in order; 2 if it could not be compared with that release; otherwise 0. A target never counts.
 """
 
 import argparse
@@ -10,7 +11,7 @@ import re
 import sys
 
 from audit.report import machine, plain, today, versions
-from bench import contestants, docs, goals, plans, report, shape_report
+from bench import builds, contestants, docs, goals, plans, report, shape_report
 from bench.runner import Runner, State, say
 from bench.stage import programs_folder
 from support.paths import SUPPORT
@@ -31,11 +32,11 @@ def parser():
     made = argparse.ArgumentParser(prog="./dev bench", description=__doc__.splitlines()[0])
     add = made.add_argument
     add("what", nargs="?", default="quick", choices=[*plans.PROFILES, "list", "report", "docs"],
-        help="quick (default): the runs that enter a limit; figures: also those that only fill the"
-             " manual, over an hour; full: everything, for hours, and goes on where it was ended;"
-             " list: scenarios and contestants; report: the last quick session again; docs: writes"
-             " the README and the manual from the last session of figures, and from as much of a"
-             " full one as there is")
+        help="quick (default): the runs that enter a guard or a target; targets: the main"
+             " comparisons, a quarter of an hour; figures: all that the manual shows, over an hour;"
+             " full: everything, for hours, and goes on where it was ended; list: scenarios and"
+             " contestants; report: a session again; docs: writes those tables of the README and"
+             " the manual that a session has measured")
     add("--scenario", type=_names, default=[], metavar="NAME,…")
     add("--contestant", type=_names, default=[], metavar="NAME,…")
     add("--script", action="append", default=[], metavar="PATH",
@@ -74,7 +75,8 @@ def plan(arguments, found):
 def session(arguments, asked, outrider):
     """The state to go on with: an ended session of the same binary and sizes, or a new one."""
     with open(outrider, "rb") as program:
-        asked = {**asked, "binary": hashlib.sha256(program.read()).hexdigest()[:16]}
+        asked = {**asked, "binary": hashlib.sha256(program.read()).hexdigest()[:16],
+                 **builds.facts(outrider)}
     path = os.path.join(STATE, asked["profile"] + ".json")
     old = State.read(path)
     # The full one may be put together from parts (--scenario, --contestant).
@@ -95,12 +97,13 @@ def measure(arguments, items, asked, found):
     outrider = binary()
     programs = programs_folder(outrider)
     state = session(arguments, asked, outrider)
-    state.data["facts"].update(date=today(), machine=machine(),
-                               versions=f"{versions(outrider)}, {_debezium()}",
+    servers = versions(outrider).partition(", ")[2]
+    state.data["facts"].update(date=today(), machine=machine(), **builds.facts(outrider),
+                               versions=f"{servers}, {_debezium()}",
                                settings=SETTINGS, sizes=f"{asked['rows']:,} rows of backlog, "
                                f"{plans.steady_seconds(asked['profile'], asked['seconds'])} s of "
                                "steady load")
-    for name in ("date", "machine", "versions", "settings", "sizes"):
+    for name in ("date", "machine", "build", "release", "versions", "settings", "sizes"):
         say(f"{name}: {state.data['facts'][name]}")
     if asked["profile"] == "figures" and not (arguments.scenario or arguments.contestant):
         say("on a quiet machine this takes over an hour")
@@ -114,17 +117,32 @@ def show(state, scenarios):
         print(f"\n{title}\n{plain(table)}")
     for line in report.failures(state.data):
         print(f"\nno figure: {line}")
-    goal_rows = report.goal_rows(state.runs)
-    print(f"\nwhat has to hold\n{plain(goal_rows)}")
-    lost = goals.lost(state.runs, state.data["obstacles"])
-    for goal in lost:
-        print(f"not measured: {goal.text}")
-    held = [row[-1] for row in goal_rows[1:]]
-    if any("failure" in run and run["contestant"].startswith("outrider") for run in state.runs):
+    runs, obstacles = state.runs, state.data["obstacles"]
+    guards = goals.guard_lines(runs)
+    for title, lines, of in (
+            ("targets, which do not decide the exit code", goals.target_lines(runs), goals.TARGETS),
+            ("guards against a regression", guards, goals.GUARDS)):
+        print(f"\n{title}\n{plain(report.goal_rows(lines))}")
+        for goal in goals.lost(runs, obstacles, of):
+            print(f"not measured: {goal.text}")
+    ours = [run for run in runs if run["contestant"].startswith("outrider")]
+    if any("failure" in run for run in ours) or any(holds is False for *_, holds in guards):
         return DOES_NOT_HOLD
-    if "NO" in held:
-        return DOES_NOT_HOLD
-    return NOT_MEASURED if lost or not held else HOLDS
+    return NOT_MEASURED if goals.lost(runs, obstacles, goals.GUARDS) or not ours else HOLDS
+
+
+def write_docs(state, anyway):
+    """Returns the exit code."""
+    why = not anyway and docs.unfit(state.data, plans.SIZES)
+    if why:
+        print(f"not written: {why} (--anyway writes it)", file=sys.stderr)
+        return NOT_MEASURED
+    written, left = docs.write(state.data, anyway)
+    for section, lacking in left.items():
+        more = f" and {len(lacking) - 3} more" if len(lacking) > 3 else ""
+        print(f"left as it is: {section}, for too few rounds of {', '.join(lacking[:3])}{more}")
+    print("written: " + (", ".join(written) or "nothing"))
+    return 0 if written else NOT_MEASURED
 
 
 def main():
@@ -144,17 +162,7 @@ def main():
         print(f"nothing is measured yet: ./dev bench {arguments.source}", file=sys.stderr)
         return NOT_MEASURED
     if arguments.what == "docs":
-        if lacking := docs.lacking(state.runs):
-            print(f"not written: too few rounds of {', '.join(lacking)}", file=sys.stderr)
-            return NOT_MEASURED
-        why = not arguments.anyway and docs.unfit(state.data, plans.SIZES)
-        if why:
-            print(f"not written: {why} (--anyway writes it)", file=sys.stderr)
-            return NOT_MEASURED
-        full = State.read(os.path.join(STATE, "full.json"))
-        written = docs.write(state.data, scenarios, full and full.data)
-        print("written: " + ", ".join(written))
-        return 0
+        return write_docs(state, arguments.anyway)
     return show(state, scenarios)
 
 

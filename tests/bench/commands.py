@@ -25,6 +25,7 @@ MISSED = 100
 ROWS_A_LETTER = 100
 #: For so long the relay refuses by a topic's limit that it has just read.
 LIMITS_TRUSTED_S = 2.5
+NOTICEABLE_S = 4
 REPAIR_RATIO_MAX = 1.5
 READ_SHARE_MAX = 1 / 20
 JOIN = "one join of the table with its receipts"
@@ -190,6 +191,17 @@ def table_of(columns):
     return rows
 
 
+def slow_ones(columns):
+    """The manual's table, which has only the commands that somebody may have to wait for."""
+    rows = [["Seconds", *columns]]
+    for name in dict.fromkeys(name for costs in columns.values() for name in costs):
+        costs = [each.get(name) for each in columns.values()]
+        if name != JOIN and any(cost and cost.seconds >= NOTICEABLE_S for cost in costs):
+            cells = [f"{cost.seconds:.1f}" if cost else "" for cost in costs]
+            rows.append([name[0].upper() + name[1:], *cells])
+    return rows
+
+
 def main():
     parser = argparse.ArgumentParser(prog="./dev bench commands", description=__doc__)
     add = parser.add_argument
@@ -218,8 +230,7 @@ def main():
             lines |= largest_dry_run(cluster, kafka, asked.largest)
     print(plain(table_of(columns)))
     if asked.write_docs:
-        figures = f"{facts}\n\n{markdown(table_of(columns))}\n\n{docs.listed(lines)}"
-        docs.write_section("commands", figures)
+        docs.write_section("commands", f"{facts}\n\n{markdown(slow_ones(columns))}\n")
     return 0 if all_hold(lines) else 1
 
 

@@ -1,19 +1,22 @@
-"""The measured sections of docs/reference/performance.md and of the README, and the pictures."""
+"""The measured sections of docs/reference/performance.md and of the README.
+
+Each section says which build it is of, and is replaced only by a session that has all its figures.
+So a short session can renew its own tables and leave the others.
+"""
 
 import os
 import re
+import textwrap
 
 from audit.docs import replace_results
-from audit.report import markdown
-from bench import goals, headline, plans, plots, report, shape_report
+from bench import goals, page_tables, plans
+from bench.headline import Headline
 from bench.runner import QUIET_LOAD
+from support.debezium.debezium_connect import TUNED_CONNECTOR
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 PATH = os.path.join("docs/reference/performance.md")
 README = "README.md"
-# `./dev bench report` prints these columns and facts; the page leaves them out.
-_DETAILS = ("written/s", "p95 ms", "p99.9 ms", "last record after s", "job s", "load_before",
-            "minutes")
 _LIMIT = re.compile(r" \((at least|at most|under) [^)]*\)")
 
 
@@ -26,72 +29,74 @@ def unfit(data, sizes):
         return f"it was a small one, of {asked['rows']:,} rows"
     if load > QUIET_LOAD * os.cpu_count():
         return f"the machine was busy (load {load})"
-    if ".dirty" in data["facts"].get("versions", ""):
+    if any("failure" in run and run["contestant"].startswith("outrider") for run in data["runs"]):
+        return "a run of this build failed"
+    if ".dirty" in data["facts"].get("build", ""):
         return "the binary was built from uncommitted changes"
     return None
 
 
-def lacking(runs):
-    """The runs that the README needs, and that have too few rounds with a figure."""
-    return sorted({f"{figure.contestant} in {figure.scenario}" for figure in headline.FIGURES
-                   if len(figure.rounds(runs)) < headline.ROUNDS})
+def lacking(tables, runs):
+    """The runs that these tables need, and that have fewer rounds with a figure than planned."""
+    planned = {item.scenario.name: item.rounds for item in plans.figures(*plans.SIZES["figures"])}
+    return sorted({f"{figure.contestant} in {figure.scenario}"
+                   for table in tables for figure in table.needs()
+                   if len(figure.rounds(runs)) < planned[figure.scenario]})
 
 
-def results(data, scenarios, full=None):
-    """The measured part of the page. `full` adds its other scenarios."""
-    longer = full["runs"] if full else []
-    known = {scenario.name for scenario in scenarios}
-    more = [run for run in longer if run["scenario"] not in known]
-    parts = [_facts(data)]
-    for name, (scenario, figure, title) in plots.PLOTS.items():
-        if plots.draw(data["runs"], scenario, figure, title):
-            parts.append(f"![{title}](../images/{name}.svg)\n")
-    parts += _tables(data, scenarios) + capacity(data["runs"] + more)
-    if more:
-        others = [item.scenario for item in plans.full(*plans.SIZES["full"])]
-        parts += ["## Other scenarios\n",
-                  "From a separate run of `./dev bench full`; note the number of rounds.\n",
-                  _facts(full), *_tables({**full, "runs": more}, others)]
-    return "\n".join(parts)
+def _tables(tables, runs):
+    texts = ((table.title, table.text(runs)) for table in tables)
+    return [f"### {title}\n\n{text}" if title else text for title, text in texts if text]
 
 
-def _facts(data):
-    return "".join(f"- {line}\n" for line in report.facts(data) if not line.startswith(_DETAILS))
+def _paragraph(text):
+    return textwrap.fill(text, 120, break_on_hyphens=False)
 
 
-def _brief(table):
-    return markdown([[cell for head, cell in zip(table[0], row) if head not in _DETAILS]
-                     for row in table])
+def _origin(facts):
+    return f"{facts['date']}, {facts['machine']}; {facts['build']}, {facts['versions']}."
 
 
-def _tables(data, scenarios):
-    """Without the last release, which is there for the targets and not for the reader."""
-    parts = []
-    runs = [run for run in data["runs"] if not run["contestant"].startswith("released")
-            and "cpu_to_released" not in run.get("figures", {})]
-    for title, table in shape_report.all_tables(runs, scenarios):
-        parts += [f"### {title[0].upper()}{title[1:]}\n", _brief(table) + "\n"]
-    failures = report.failures(data)
-    if failures:
-        parts += ["### Without a figure\n",
-                  "\n".join(f"- {line.splitlines()[0]}" for line in failures) + "\n"]
-    return parts
+def _headline(data, tables):
+    tuned, facts = TUNED_CONNECTOR, data["facts"]
+    note = (f"The better figure is bold. Build {facts['build'].split()[1]} shared "
+            f"{facts['machine'].split(', ')[0]} with the servers and the load. "
+            f"Debezium's latency includes the {tuned['poll.interval.ms']} ms between its polls, and "
+            f"the {tuned['producer.override.linger.ms']} ms that it waits for each batch.")
+    return [*_tables(tables, data["runs"]), _paragraph(note)]
 
 
-def capacity(runs):
-    """What a steady rate costs, from the live scenarios; [] when they were not measured."""
-    wal = goals.Figure("single", goals.OURS, "wal_bytes").value(runs)
-    lines = [["events/s", "relay, share of a core", "database, share of a core", "p99 ms",
-              "WAL an hour, kept in an outage"]]
-    for scenario, rate in (("live-1k", 1_000), ("sustained-5k-144p-2ms", 5_000),
-                           ("sustained-20k-144p-2ms", 20_000)):
-        row = report.medians(runs, scenario).get(goals.OURS)
-        if row:
-            lines.append([f"{rate:,}", f"{row['cpu_s_per_million'] * rate / 1e4:.0f} %",
-                          f"{row['server_s_per_million'] * rate / 1e4:.0f} %",
-                          f"{row['p99_ms']:.1f}",
-                          f"{rate * 3_600 * wal / 1e9:,.1f} GB" if wal else ""])
-    return ["### What a steady rate costs\n", markdown(lines) + "\n"] if len(lines) > 1 else []
+def _targets(data, tables):
+    release = data["facts"].get("release")
+    origin = _origin(data["facts"]) + (f" The last release is {release}." if release else "")
+    return [_paragraph(origin), *_tables(tables, data["runs"]), *_shortfall(data, tables)]
+
+
+def _others(data, tables):
+    parts = [_paragraph(_origin(data["facts"])), *_tables(tables, data["runs"])]
+    if wal := goals.Figure("single", goals.OURS, "wal_bytes").value(data["runs"]):
+        parts.append(_paragraph(
+            f"An event with its own transaction wrote about {page_tables.rounded(wal):,.0f} bytes of "
+            f"WAL. At 1,000 a second, an outage therefore keeps {wal * 3.6e-3:.1f} GB an hour."))
+    return parts + _shortfall(data, tables)
+
+
+def _shortfall(data, tables):
+    """What was written in spite of missing rounds says so."""
+    missing = lacking(tables, data["runs"])
+    return [_paragraph(f"These runs have fewer rounds: {', '.join(missing)}.")
+            ] if missing else []
+
+
+#: Name: (page, tables, what gives its paragraphs).
+SECTIONS = {"headline": (README, (Headline(),), _headline),
+            "targets": (PATH, page_tables.TARGETS, _targets),
+            "kafka": (PATH, page_tables.OTHERS, _others)}
+
+
+def section(name, data):
+    _page, tables, paragraphs = SECTIONS[name]
+    return "\n\n".join(paragraphs(data, tables)) + "\n"
 
 
 def listed(lines):
@@ -99,20 +104,28 @@ def listed(lines):
     return "".join(f"- {_LIMIT.sub('', line)}\n" for line in lines)
 
 
+def columns(table, *heads):
+    """The table with only these columns; the terminal shows all."""
+    return [[row[table[0].index(head)] for head in heads] for row in table]
+
+
 def write_section(name, figures, page=PATH):
     """Replaces one section of results, and leaves the rest of the page."""
     replace_results(name, figures, os.path.join(ROOT, page))
 
 
-def write(data, scenarios, full=None):
-    """Write the sections and pictures of a session. Returns the paths."""
-    write_section("headline", headline.section(data["runs"]), README)
-    write_section("kafka", results(data, scenarios, full))
-    written = [README, PATH]
-    for name, (scenario, figure, title) in plots.PLOTS.items():
-        picture = plots.draw(data["runs"], scenario, figure, title)
-        if picture:
-            written.append(os.path.join("docs", "images", name + ".svg"))
-            with open(os.path.join(ROOT, written[-1]), "w", encoding="utf-8") as out:
-                out.write(picture)
-    return written
+def write(data, anyway=False):
+    """Returns the sections that were written, and {each other one: the runs that it lacks}.
+
+    `anyway` accepts too few rounds, as long as the section has a figure for each of its runs.
+    """
+    written, left = [], {}
+    for name, (page, tables, _paragraphs) in SECTIONS.items():
+        missing = lacking(tables, data["runs"])
+        measured = all(figure.rounds(data["runs"]) for table in tables for figure in table.needs())
+        if missing and not (anyway and measured):
+            left[f"{name} in {page}"] = missing
+        else:
+            write_section(name, section(name, data), page)
+            written.append(f"{name} in {page}")
+    return written, left

@@ -97,8 +97,7 @@ def main():
     print(markdown(table))
     if asked.write_docs:
         facts = f"{today()}, {machine()}; {versions(binary())}."
-        ratio_line = docs.listed(list(lines)[:1])  # The table has the memory.
-        docs.write_section("embedded", f"{facts}\n\n{markdown(table)}\n\n{ratio_line}")
+        docs.write_section("embedded", f"{facts}\n\n{markdown(table)}\n")
         print(f"{docs.PATH} is written")
     return 0 if all_hold(lines) else 1
 

@@ -124,8 +124,7 @@ def compare(stage, rows, asked):
     }
     print(f"\n{table}\n")
     if asked.write_docs:
-        listed = docs.listed(lines)
         facts = f"{today()}, {machine()}, NATS {version}."
-        docs.write_section("nats", f"{facts}\n\n{table}\n\nOutrider has:\n\n{listed}")
+        docs.write_section("nats", f"{facts}\n\n{table}\n")
         print(f"{docs.PATH} is written")
     return all_hold(lines)

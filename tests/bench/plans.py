@@ -3,9 +3,11 @@
 import dataclasses
 
 from bench.application import Application
-from bench.goals import (FOREIGN_COMMITS_PER_S, LOOP, LOW_THRESHOLD, MODES, NO_RELAY, OURS,
-                         OURS_JSON, OURS_ONCE, POLLED_BACKLOGS, POLLER, RELEASED, RELEASED_ONCE,
-                         RELEASED_POLLER, TUNED, WITH_SPANS, is_judged)
+from bench.goals import (BUSY_NEWER, FOREIGN_COMMITS_PER_S, HALF_THE_LOAD, LOOP, LOW_THRESHOLD,
+                         MANY_PARTITIONS, MANY_PARTITIONS_ONCE, MODES, NEWER_POSTGRES, NO_RELAY,
+                         OURS, OURS_DEFAULT, OURS_JSON, OURS_ONCE, POLLED_BACKLOGS, POLLER, QUIET,
+                         RELEASED, RELEASED_ONCE, RELEASED_POLLER, TUNED, WITH_SPANS,
+                         WITHOUT_RECEIPTS, is_judged)
 from bench.scenarios import Ceiling, Drain, Idle, Live, Outage, Paired, PairedDrain, Start
 from bench.shapes import Shape
 from bench.spans import SampledDrain
@@ -22,9 +24,7 @@ BESIDE_RELEASED = tuple(f"{build}-{mode}" for mode in MODES for build in ("outri
 EVERYBODY = ("paced-reader-pgoutput", "pg-recvlogical-pgoutput", "paced-reader-wal2json",
              "pg-recvlogical-wal2json", "paced-reader-two-slots", "kafka-client",
              "outrider-pgoutput-unpaced", *ALL_RELAYS)
-# Receipts may cost 7 % of the rate, but on shared cores the ratio of one round scatters by twice as
-# much. The median of three rounds would miss that limit, or hide a real miss, by chance.
-RECEIPT_ROUNDS = 15
+_NEAR = Shape(2, 144)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -44,12 +44,13 @@ class Item:
 
 def _live(rate, seconds, shape):
     return Live(f"live-{rate // 1000}k-{shape.name}", f"{rate:,} events a second, {shape.title}",
-                rate, seconds, shape=shape)
+                rate, seconds, 1, shape=shape)
 
 
-def _sustained(rate, seconds, shape):
+def _sustained(rate, seconds, shape, sudden=False):
     return Sustained(f"sustained-{rate // 1000}k-{shape.name}",
-                     f"{rate:,} events a second, {shape.title}", rate, seconds, 10, shape=shape)
+                     f"{rate:,} events a second, {shape.title}", rate, seconds, 10, shape=shape,
+                     sudden=sudden)
 
 
 def _drain(name, data, shape):
@@ -71,16 +72,18 @@ def warm_up(rows, items):
     scenarios = [item.scenario for item in items]
     drains = debeziums or any(isinstance(one, Drain | TableDrain) for one in scenarios)
     distant = any(one.shape.production for one in scenarios)
-    live = Live("warm-live", "warming up with a steady load", 5_000, 8)
+    live = Live("warm-live", "warming up with a steady load", 5_000, 8, 1)
     drain = Drain("warm-drain", "warming up with a backlog", DataSet(min(rows, 150_000)))
     polled = TableDrain("warm-polled", "warming up with polling", min(rows, 100_000), POLLED)
-    far = Shape(2, 144)
+    # Only Debezium needs this step, unless a backlog will cross the network.
+    far_drains = any(isinstance(one, Drain) and one.shape.production for one in scenarios)
     steps = (
         (True, Item(live, everybody, 1)),
         (drains, Item(drain, everybody, 1)),
-        (drains and distant, Item(dataclasses.replace(drain, shape=far), everybody, 1)),
+        (far_drains or (debeziums and distant),
+         Item(dataclasses.replace(drain, shape=_NEAR), everybody if far_drains else debeziums, 1)),
         (POLLER in names or LOOP in names, Item(polled, (POLLER, LOOP), 1)),
-        (distant, Item(_sustained(5_000, 8, far), everybody, 2)))
+        (distant, Item(_sustained(5_000, 8, _NEAR), everybody, 2)))
     return [item for needed, item in steps if needed]
 
 
@@ -89,7 +92,10 @@ def _on_the_table(rows, seconds):
         yield (TableDrain(name, f"polling {rows // 4:,} rows, {what}", rows // 4, POLLED,
                           NUMBERED if numbered else TIME_ALONE, keys),
                (POLLER, RELEASED_POLLER, LOOP), 3)
-    yield (TableDrain("polled-tenfold", "polling ten times that backlog", rows * 5 // 2, POLLED),
+    # The smaller table fits into the default buffers. This one must fit too, or the two rates
+    # would compare the server's cache and not the relay's queries.
+    yield (TableDrain("polled-tenfold", "polling ten times that backlog", rows * 5 // 2, POLLED,
+                      shape=Shape(shared_buffers_mb=2_048)),
            (POLLER,), 3)
     yield (PolledLive("polled-500", "polling 500 events a second", 0,
                       (*POLLED, "--with", "outbox_notify"), seconds=seconds),
@@ -98,21 +104,41 @@ def _on_the_table(rows, seconds):
                       ("--set", "source.snapshot=initial"), KEYED_BY_NUMBER),
            ("outrider-snapshot", "released-snapshot"), 3)
     yield (TableDrain("receipts", "a backlog with receipts and without", rows // 2, ()),
-           (OURS, "outrider-no-receipts", "released-no-receipts"), RECEIPT_ROUNDS)
+           (OURS, RELEASED, WITHOUT_RECEIPTS, "released-no-receipts"), 3)
+
+
+def _busy(name, server, rows, shape):
+    return Item(Drain(name, f"backlog with four other transactions for each event{server}",
+                      DataSet(rows // 2, others=4), shape=shape), (OURS_DEFAULT, OURS_JSON, TUNED))
+
+
+def targets(rows, seconds):
+    """The main comparisons with Debezium and the last release, in a quarter of an hour."""
+    return [
+        Item(_sustained(5_000, seconds, _NEAR, sudden=True), (*RELAYS, RELEASED)),
+        Item(Live(MANY_PARTITIONS_ONCE, f"5,000 events a second exactly once, {_NEAR.title}", 5_000,
+                  seconds, 10, shape=_NEAR, sudden=True), (OURS_ONCE, RELEASED_ONCE),
+             open_to_guests=False),
+        # Nothing queues here, so half the time gives a steady median.
+        Item(Live(QUIET, "1,000 events a second on loopback", 1_000, -(-seconds // 2), 1),
+             (*RELAYS, RELEASED, OURS_ONCE, RELEASED_ONCE)),
+        _busy(BUSY_NEWER, f", PostgreSQL {NEWER_POSTGRES} with wal2json 2.7", rows,
+              Shape(postgres_major=NEWER_POSTGRES)),
+    ]
 
 
 def figures(rows, seconds):
-    """The manual's figures and the lines that must hold, which take over an hour."""
-    backlog, near = DataSet(rows), Shape(2, 144)
+    """The manual's figures, with all guards and targets, which take over an hour."""
+    backlog, near = DataSet(rows), _NEAR
     return [
-        Item(_sustained(5_000, seconds, near), (*RELAYS, OURS_JSON, RELEASED)),
-        Item(Live("once-5k-144p-2ms", f"5,000 events a second exactly once, {near.title}", 5_000,
-                  seconds, 10, shape=near), (OURS_ONCE, RELEASED_ONCE), open_to_guests=False),
+        *(dataclasses.replace(item, contestants=(*item.contestants, OURS_JSON))
+          if item.scenario.name in (MANY_PARTITIONS, QUIET) else item
+          for item in targets(rows, seconds)),
+        Item(Sustained(HALF_THE_LOAD, f"2,500 events a second, {near.title}", 2_500, seconds, 10,
+                       shape=near), (LOW_THRESHOLD, TUNED)),
         Item(_sustained(20_000, seconds, near), (*RELAYS, OURS_ONCE, RELEASED_ONCE)),
         Item(_sustained(1_000, seconds, Shape(20, 1_000)), RELAYS, 1),
-        Item(Live("live-1k", "1,000 events a second on loopback", 1_000, seconds),
-             (*RELAYS, OURS_JSON, RELEASED)),
-        Item(Paired("paired-1k", "the same, beside the last release", 1_000, seconds),
+        Item(Paired("paired-1k", "1,000 events a second, beside the last release", 1_000, seconds),
              (OURS, RELEASED)),
         Item(Sustained("sustained-1k", "1,000 events a second on loopback, with no consumer", 1_000,
                        seconds, 1), (LOW_THRESHOLD, *RELAYS)),
@@ -135,8 +161,7 @@ def figures(rows, seconds):
              (OURS, RELEASED)),
         Item(_drain("single", backlog, Shape(20, 144)), (*RELAYS, OURS_JSON, OURS_ONCE)),
         Item(_drain("single", backlog, Shape(20, 1_000)), (OURS,), 1),
-        Item(Drain("busy", "backlog with four other transactions for each event",
-                   DataSet(rows // 2, others=4)), (*RELAYS, OURS_JSON)),
+        _busy("busy", "", rows, Shape()),
         Item(Drain("deleted", "backlog of rows that were deleted at once",
                    DataSet(rows, deleted=True)), (*RELAYS, OURS_JSON, "released-wal2json")),
         Item(Application("pgbench", "the application's cost: pgbench with one event", rows // 80),
@@ -152,9 +177,9 @@ def figures(rows, seconds):
 
 
 def quick(rows, seconds):
-    """The guard against regressions: those runs of `figures` that can change the verdict.
+    """The guard against regressions: those runs of `figures` that enter a guard or a target.
 
-    A run of Outrider that enters no goal is still audited, and its memory is judged. One round is
+    A run of Outrider that enters no goal is still audited, and its memory is reported. One round is
     enough for that.
     """
     items = []
@@ -183,7 +208,7 @@ def full(rows, seconds):
         Drain("foreign", "1 % outbox rows among other tables", DataSet(rows // 100, 1, 160, 99)),
         Drain("megabyte", "payloads of 1 MB", DataSet(max(20, rows // 2_000), 1, 1_000_000)),
     ]
-    rates = [Live(f"live-{rate // 1000}k", f"{rate:,} events a second", rate, steady)
+    rates = [Live(f"live-{rate // 1000}k", f"{rate:,} events a second", rate, steady, 1)
              for rate in (1_000, 5_000, 10_000)]
     shapes = [Shape(round_trip, partitions, postgres_ms) for partitions in (18, 144, 1_000)
               for round_trip in (0, 2, 20) for postgres_ms in (0, 2)]
@@ -202,5 +227,5 @@ def full(rows, seconds):
     ]
 
 
-PROFILES = {"quick": quick, "figures": figures, "full": full}
-SIZES = {"quick": (400_000, 10), "figures": (400_000, 10), "full": (1_000_000, 10)}
+PROFILES = {"quick": quick, "targets": targets, "figures": figures, "full": full}
+SIZES = {**dict.fromkeys(PROFILES, (400_000, 10)), "full": (1_000_000, 10)}

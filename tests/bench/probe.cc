@@ -5,8 +5,9 @@
 //   probe sustained …                             writes them, then times each by its append
 //   probe write FIRST COUNT KEYS BROKERS TOPIC…   writes them, and does not look at Kafka
 //
-// OUTBOX_DSN, RATE, WRITERS, TRANSACTION_ROWS, WARM_UP (events that are not timed) and
-// PAYLOAD_BYTES come from the environment. Each prints one line of JSON; its exit code is 0.
+// OUTBOX_DSN, RATE, WRITERS, TRANSACTION_ROWS, WARM_UP (events that are not timed), LEAD_IN (those
+// of them that come slowly, before the load starts) and PAYLOAD_BYTES come from the environment.
+// Each prints one line of JSON; its exit code is 0.
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
@@ -77,8 +78,8 @@ void audit(const Job& job) {
               static_cast<long long>(at(1)), static_cast<long long>(at(0.9) - at(0.1)));
 }
 
-void print_delays(std::vector<std::int64_t>& delays) {
-  std::sort(delays.begin(), delays.end());
+/// `delays` is sorted.
+void print_delays(const std::vector<std::int64_t>& delays) {
   const auto at = [&](double share) {
     if (delays.empty()) return 0.0;
     const auto place = static_cast<std::size_t>(share * static_cast<double>(delays.size() - 1));
@@ -98,6 +99,7 @@ Load load_of(const Job& job) {
   load.count = job.count;
   load.keys = job.keys;
   load.rate = setting("RATE", load.rate);
+  load.lead_in = setting("LEAD_IN", load.lead_in);
   load.writers = setting("WRITERS", load.writers);
   load.transaction_rows = setting("TRANSACTION_ROWS", load.transaction_rows);
   load.payload_bytes = setting("PAYLOAD_BYTES", load.payload_bytes);
@@ -121,19 +123,33 @@ void write(const Job& job) {
   print_rate(writers, job, 0);
 }
 
-/// From commit to the broker's log, which keeps whole milliseconds; sorted.
+/// From commit to the broker's log, which keeps whole milliseconds, for each event.
 std::vector<std::int64_t> times_to_broker(const Writers& writers, const Job& job,
-                                          const std::vector<std::int64_t>& appended_ms,
-                                          std::uint64_t without) {
+                                          const std::vector<std::int64_t>& appended_ms) {
   const std::chrono::nanoseconds wall = std::chrono::system_clock::now().time_since_epoch();
   const std::int64_t clocks_apart = wall.count() - now_ns();
   std::vector<std::int64_t> delays;
-  for (std::uint64_t i = without; i < job.count; ++i) {
+  for (std::uint64_t i = 0; i < job.count; ++i) {
     const std::int64_t appended = appended_ms[i] * 1'000'000 + 500'000 - clocks_apart;
     delays.push_back(appended - writers.committed_ns(job.first + i));
   }
+  return delays;
+}
+
+/// The delays of the events after the warm-up, sorted.
+std::vector<std::int64_t> timed(std::vector<std::int64_t> delays, std::uint64_t warm_up) {
+  delays.erase(delays.begin(), delays.begin() + static_cast<std::ptrdiff_t>(warm_up));
   std::sort(delays.begin(), delays.end());
   return delays;
+}
+
+/// The slowest event from the sudden start of the load to the end of the warm-up.
+void print_onset(const std::vector<std::int64_t>& delays, std::uint64_t warm_up) {
+  std::int64_t slowest = 0;
+  for (std::uint64_t i = setting("LEAD_IN", 0); i < warm_up; ++i) {
+    slowest = std::max(slowest, delays[i]);
+  }
+  std::printf(",\"onset_ms\":%.3f", static_cast<double>(slowest) / 1e6);
 }
 
 /// No consumer runs beside the load, nor for a second after it, so the cores are the relay's.
@@ -155,9 +171,10 @@ void sustained(const Job& job) {
     if (records > 0) moved_ns = now_ns();
   }
   const std::uint64_t warm_up = std::min(setting("WARM_UP", 0), job.count - 1);
-  std::vector<std::int64_t> delays = times_to_broker(writers, job, appended_ms, warm_up);
+  const std::vector<std::int64_t> delays = times_to_broker(writers, job, appended_ms);
   print_ledger(ledger);
-  print_delays(delays);
+  print_delays(timed(delays, warm_up));
+  print_onset(delays, warm_up);
   std::printf(",\"began_s\":%.3f,\"ended_s\":%.3f,",
               static_cast<double>(writers.committed_ns(job.first + warm_up)) / 1e9,
               static_cast<double>(ended_ns) / 1e9);
@@ -188,12 +205,14 @@ void live(const Job& job) {
   writers.join();
   const std::uint64_t warm_up = std::min(setting("WARM_UP", 0), job.count - 1);
   std::vector<std::int64_t> delays;
-  for (std::uint64_t i = warm_up; i < job.count; ++i) {
-    if (arrived[i] != 0) delays.push_back(arrived[i] - writers.committed_ns(job.first + i));
+  // An event that never arrived has no true delay, but then the run has no figure either.
+  for (std::uint64_t i = 0; i < job.count; ++i) {
+    delays.push_back(arrived[i] - writers.committed_ns(job.first + i));
   }
   print_ledger(ledger);
-  print_delays(delays);
-  delays = times_to_broker(writers, job, appended_ms, warm_up);
+  print_delays(timed(delays, warm_up));
+  print_onset(delays, warm_up);
+  delays = timed(times_to_broker(writers, job, appended_ms), warm_up);
   std::printf(",\"appended_p50_ms\":%.1f,", static_cast<double>(delays[delays.size() / 2]) / 1e6);
   print_rate(writers, job, warm_up);
 }

@@ -116,8 +116,8 @@ def _sustained(servers, rate, rows):
             found_s = time.monotonic() - began
     what = f"{events / 150:,.0f} events a second in transactions of {rows}"
     return {
-        f"{what}: the floor trails by {floor_age:.0f} s, and a missed row is reported after"
-        f" {found_s:.0f} s (at most 60)": found_s <= 60
+        f"{what}: a missed row is reported after {found_s:.0f} s"
+        f" (at most 60; the floor trails by {floor_age:.0f} s)": found_s <= 60
         and floor_age <= FLOOR_TRAIL_S + 150
         and events >= 0.95 * 150 * rate,
         f"{what}: {ours / events:.1f} bytes of WAL an event, {ours / theirs:.1%} more"

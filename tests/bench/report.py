@@ -10,12 +10,14 @@ FIGURES = {
     "rows_per_s": ("rows/s", 0), "start_s": ("first record after s", 1),
     "total_s": ("last record after s", 1), "written_per_s": ("written/s", 0),
     "p50_ms": ("p50 ms", 2), "p95_ms": ("p95 ms", 1), "p99_ms": ("p99 ms", 1),
-    "p999_ms": ("p99.9 ms", 1), "ceiling_per_s": ("events/s", 0), "start_ms": ("ms", 0),
+    "p999_ms": ("p99.9 ms", 1), "onset_ms": ("slowest at the start ms", 0),
+    "ceiling_per_s": ("events/s", 0), "start_ms": ("ms", 0),
     "next_written_per_s": ("next step: written/s", 0), "next_p99_ms": ("next step: p99 ms", 0),
     "catch_up_s": ("caught up after s", 1), "cpu_percent": ("CPU %", 2),
     "server_percent": ("server CPU %", 2),
     "cpu_s_per_million": ("CPU s / M", 1), "walsender_s_per_million": ("walsender CPU s / M", 1),
     "server_s_per_million": ("server CPU s / M", 1),
+    "sessions_s_per_million": ("server CPU without walsender", 1),
     "broker_s_per_million": ("broker CPU s / M", 1),
     "total_s_per_million": ("total CPU s / M", 1),
     "foreign_per_s": ("other commits/s", 0),
@@ -81,11 +83,11 @@ def _ratio(row, other, main, more):
     return f"{row[main] / other[main] if more else other[main] / row[main]:.2f}"
 
 
-def goal_rows(runs):
-    """The lines that must hold and were measured, as a table."""
+def goal_rows(lines):
+    """Those of goals.lines that were measured, as a table."""
     return [["", "wanted", "reached", "holds"],
             *([text, limit, value, "yes" if holds else "NO"] for text, limit, value, holds
-              in goals.lines(runs) if holds is not None)]
+              in lines if holds is not None)]
 
 
 def failures(data):
@@ -94,11 +96,3 @@ def failures(data):
     said += [f"{run['contestant']}, {run['scenario']}, round {run['round']}: {run['failure']}"
              for run in data["runs"] if "failure" in run]
     return said
-
-
-def facts(data):
-    """Machine, versions and settings, a line each."""
-    known = data["facts"]
-    return [f"{name}: {known[name]}" for name in
-            ("date", "machine", "load_before", "versions", "settings", "sizes", "minutes")
-            if name in known]

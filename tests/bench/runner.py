@@ -15,7 +15,7 @@ from bench.stage import Stage
 
 QUIET_LOAD = 0.7
 PROGRESS_INTERVAL_S = 20
-# A limit that is missed gets so many more rounds, once. Among thirty limits, three pairs of runs
+# A guard that is missed gets so many more rounds, once. Among thirty guards, three pairs of runs
 # would often miss one by chance.
 CONFIRMING_ROUNDS = 2
 TIRED_AFTER = 2  # Failures of a contestant in a scenario; then it is left out there.
@@ -124,6 +124,7 @@ class Runner:
                 self._check(stage, [*self._items, *warm_up])
             for item in warm_up:
                 self._warm(stage, item)
+            say(f"warm after {time.monotonic() - began:.0f} s")
             for item in self._items:
                 self._item(stage, item)
             self._state.data["complete"] = True
@@ -138,7 +139,16 @@ class Runner:
         with progress(scenario.title):
             if (stage.take_shape(scenario.shape) or scenario.prepare(stage)) is None:
                 for name in filter(self._able.get, item.contestants * item.rounds):
-                    scenario.run(stage, self._contestants[name])
+                    self._warm_one(stage, scenario, name)
+
+    def _warm_one(self, stage, scenario, name):
+        """Its figures are thrown away, but a lost event counts here too."""
+        try:
+            scenario.run(stage, self._contestants[name])
+        except Exception as error:  # Whatever is wrong with one costs the others nothing.
+            say(f"{name} failed while {scenario.title}: {error}")
+            self._state.add({"scenario": scenario.name, "contestant": name, "round": 0,
+                             "failure": str(error)})
 
     def _check(self, stage, items):
         for name in dict.fromkeys(name for item in items for name in item.contestants):
@@ -166,8 +176,8 @@ class Runner:
             self._state.data["obstacles"][scenario.name] = obstacle
             return
         self._rounds(stage, item, names, item.rounds)
-        if goals.misses(self._state.runs, scenario.name):
-            say("a limit is missed, so more rounds follow")
+        if goals.regresses(self._state.runs, scenario.name):
+            say("a guard is missed, so more rounds follow")
             self._rounds(stage, item, names, item.rounds + CONFIRMING_ROUNDS)
 
     def _rounds(self, stage, item, names, rounds):

@@ -13,7 +13,7 @@ import time
 from bench.contestants import BrokenContestant, Run, find
 from bench.goals import RELEASED
 from bench.shapes import LOOPBACK, Shape
-from bench.stage import DataSet, judged
+from bench.stage import KEYS, DataSet, judged
 
 WARM_UP_S = 2  # For connections and look-ups; virtual machines are warm already.
 CEILING_P99_MS = 100
@@ -93,23 +93,41 @@ class Drain(Scenario):
 
 
 @dataclasses.dataclass(frozen=True)
-class Live(Scenario):
-    """Events at a steady rate, each timed from the return of its commit to a consumer."""
+class Steady(Scenario):
+    """Events at a steady rate, which are timed after a warm-up.
+
+    `sudden`: a quiet stream comes first, and the slowest event of the warm-up is a figure too. That
+    stream has an event for each key, so that connections are open and partitions are in use.
+    """
 
     rate: int
     seconds: int
-    transaction_rows: int = 1
+    transaction_rows: int
+    sudden: bool = dataclasses.field(default=False, kw_only=True)
+
+    def timed(self, stage, topics, probe):
+        """The probe's findings."""
+        return measure(stage, topics, self.rate, self.seconds, WARM_UP_S, self.transaction_rows,
+                       KEYS if self.sudden else 0, probe)
+
+    def onset(self, found):
+        return {"onset_ms": found["onset_ms"]} if self.sudden else {}
+
+
+@dataclasses.dataclass(frozen=True)
+class Live(Steady):
+    """Each event is timed from the return of its commit to a consumer."""
 
     def run(self, stage, contestant):
         with self.contestant(stage, contestant, False) as (run, slot, topics):
             stage.wait_streaming(run, slot)
-            found = measure(stage, topics, self.rate, self.seconds, WARM_UP_S,
-                            self.transaction_rows)
+            found = self.timed(stage, topics, "live")
             ended = time.monotonic()
             run.check()
             run.sampler.end()
             used = run.sampler.used(ended - self.seconds, ended)
-            return {**latency(found), **used.per_million(self.rate * self.seconds),
+            return {**latency(found), **self.onset(found),
+                    **used.per_million(self.rate * self.seconds),
                     "peak_mb": run.sampler.peak_kb() / 1024}
 
 
@@ -183,13 +201,13 @@ def monotonic(wall_ms):
     return wall_ms / 1000 - time.time() + time.monotonic()
 
 
-def measure(stage, topics, rate, seconds, warm_up_s, transaction_rows=1):
+def measure(stage, topics, rate, seconds, warm_up_s, transaction_rows=1, lead_in=0, probe="live"):
     """The probe's findings for events at that rate, after a warm-up."""
-    warm_up = rate * warm_up_s
+    warm_up = lead_in + rate * warm_up_s
     count = warm_up + rate * seconds
     first = stage.take_numbers(count)
-    return judged(stage.probe("live", first, count, topics, rate=rate, warm_up=warm_up,
-                              transaction_rows=transaction_rows))
+    return judged(stage.probe(probe, first, count, topics, rate=rate, warm_up=warm_up,
+                              lead_in=lead_in, transaction_rows=transaction_rows))
 
 
 def latency(found):

@@ -22,6 +22,13 @@ class Shape:
     kafka_ms: int | None = None
     partitions: int = 18
     postgres_ms: int = 0
+    shared_buffers_mb: int = 128  # PostgreSQL's default.
+    postgres_major: int | None = None  # By default the server is the installed one.
+
+    @property
+    def server(self):
+        """Shapes that differ in this cannot share a PostgreSQL."""
+        return self.postgres_major, self.shared_buffers_mb
 
     @property
     def production(self):

@@ -13,14 +13,14 @@ import shutil
 import subprocess
 import time
 
-from bench import network, run_receipts
+from bench import builds, network, run_receipts
 from bench.contestants import BrokenContestant, Residents
 from bench.shapes import LOOPBACK, DistantBroker
 from support import cleanup
 from support.clients.kafka_admin import KafkaError
-from support.downloads import released
 from support.servers.kafka_broker import KafkaBroker, warm_start
 from support.servers.postgres_cluster import PostgresCluster
+from support.servers.postgres_majors import cluster_with_wal2json
 from support.process import cpu_seconds
 from support.rigs.installation import DELETE_AT_ONCE, count_receipts, create_outbox
 from support.rigs.relay import environment as clean_environment
@@ -124,8 +124,7 @@ class Stage:
     def __init__(self, programs, outrider, say, measured=True, distant=False):
         self.programs = programs
         self.outrider = outrider
-        self.released = os.path.abspath(
-            os.environ.get("RELEASED_BIN") or released.optimised_path())
+        self.released = builds.released_path()
         self._say = say
         self._network = self.no_distance = self._data = None
         self.shape = LOOPBACK
@@ -136,24 +135,34 @@ class Stage:
                 self._network = network.Network(programs)
             except OSError as error:
                 self.no_distance = f"no network namespace with a TUN device; root may: {error}"
-        settings = {"max_wal_size": "8GB", "checkpoint_timeout": "1h",
-                    "max_slot_wal_keep_size": "-1"}
-        self.cluster = PostgresCluster(settings=settings, start=False)
-        if self._network:
-            self.cluster.append_settings({"listen_addresses": "*"})
-            with open(os.path.join(self.cluster.data_dir, "pg_hba.conf"), "a",
-                      encoding="utf-8") as rules:
-                rules.write("host all all samenet trust\n")
-        self.cluster.start()
+        self._start_postgres(self._new_postgres(self.shape))
         self.kafka = (DistantBroker if self._network else KafkaBroker)(
             log_append_time=True, heap="1g", measured=measured,
             settings={"log.segment.delete.delay.ms": "1000"})
-        create_tables(self.cluster)
-        self._watch = self.cluster.connect()
         self._next_number = 1
         self._next_run = 1
         self.first = self.rows = self.payload_bytes = self.wal_bytes_per_row = 0
         self.end_lsn = None
+
+    def _new_postgres(self, shape):
+        settings = {"max_wal_size": "8GB", "checkpoint_timeout": "1h",
+                    "max_slot_wal_keep_size": "-1",
+                    "shared_buffers": f"{shape.shared_buffers_mb}MB"}
+        if shape.postgres_major is None:
+            return PostgresCluster(settings=settings, start=False)
+        with self.outside():  # It may download.
+            return cluster_with_wal2json(shape.postgres_major, settings=settings, start=False)
+
+    def _start_postgres(self, cluster):
+        self.cluster, self._data = cluster, None
+        if self._network:
+            cluster.append_settings({"listen_addresses": "*"})
+            with open(os.path.join(cluster.data_dir, "pg_hba.conf"), "a",
+                      encoding="utf-8") as rules:
+                rules.write("host all all samenet trust\n")
+        cluster.start()
+        create_tables(cluster)
+        self._watch = cluster.connect()
 
     def __enter__(self):
         return self
@@ -176,7 +185,17 @@ class Stage:
         """For the runs from now on; returns what is in the way, if so."""
         if shape.production and not self._network:
             return self.no_distance or "no distance was asked for"
-        if shape.production != self.shape.production:
+        synced = self.shape.production
+        if shape.server != self.shape.server:
+            try:
+                cluster = self._new_postgres(shape)
+            except (OSError, RuntimeError) as error:
+                return f"its PostgreSQL cannot be had: {str(error).splitlines()[0]}"
+            self._watch.close()
+            self.cluster.close()
+            self._start_postgres(cluster)
+            synced = False
+        if shape.production != synced:
             self.cluster.set("fsync", "on" if shape.production else None)
         self.shape = shape
         return None
@@ -193,7 +212,7 @@ class Stage:
             return f"{needed / 1e9:.0f} GB of disk are needed, {free / 1e9:.0f} are free"
         self.forget_rows()
         self._data = data
-        run_receipts.create_slot(self.cluster, self.outrider, MASTER_SLOT)
+        run_receipts.create_slot(self.cluster, self.outrider, MASTER_SLOT, "auto")
         self.first, self.rows = self.take_numbers(data.rows), data.rows
         self.payload_bytes = data.payload_bytes
         began, before = time.monotonic(), self.cluster.current_lsn()
@@ -251,7 +270,7 @@ class Stage:
 
     def environment(self, plugin, slot="", prefix=""):
         """The environment of a contestant's script: where everything is."""
-        options = _PLUGIN_OPTIONS[plugin]
+        options = _PLUGIN_OPTIONS.get(plugin, {})
         host, production = network.far(self.shape.postgres_ms), self.shape.production
         brokers, role = self.kafka.bootstrap_servers, slot or self.cluster.superuser
         return {
@@ -284,9 +303,14 @@ class Stage:
         return name
 
     def slot(self, plugin, from_data, receipts):
-        """A slot of its own for the next run: at the beginning of the data, or here."""
+        """A slot of its own for the next run: at the beginning of the data, or here.
+
+        With the plugin `auto`, a copy keeps what `init` has chosen for the data's slot.
+        """
         name = self.run_name()
         if from_data:
+            if plugin == "auto":
+                plugin = self.cluster.slot(MASTER_SLOT)["plugin"]
             self.cluster.query("SELECT pg_copy_logical_replication_slot(%s, %s, false, %s)",
                                (MASTER_SLOT, name, plugin))
             if receipts:

@@ -9,8 +9,7 @@ import dataclasses
 import time
 
 from bench import pgbench
-from bench.scenarios import WARM_UP_S, Scenario
-from bench.stage import judged
+from bench.scenarios import WARM_UP_S, Steady
 
 _FOREIGN_COMMIT = "INSERT INTO orders VALUES (:client_id, 'c', 'other');"
 _FOREIGN_CLIENTS = 2
@@ -28,11 +27,7 @@ END LOOP; END $body$
 
 
 @dataclasses.dataclass(frozen=True)
-class Sustained(Scenario):
-    rate: int
-    seconds: int
-    transaction_rows: int
-
+class Sustained(Steady):
     def run(self, stage, contestant):
         stage.forget_rows()
         with self.contestant(stage, contestant, False) as (run, slot, topics):
@@ -40,16 +35,14 @@ class Sustained(Scenario):
             return self.measure(stage, run, slot, topics)
 
     def measure(self, stage, run, _slot, topics):
-        warm_up, timed = self.rate * WARM_UP_S, self.rate * self.seconds
-        load = {"rate": self.rate, "warm_up": warm_up, "transaction_rows": self.transaction_rows}
-        first = stage.take_numbers(warm_up + timed)
-        found = judged(stage.probe("sustained", first, warm_up + timed, topics, **load))
+        found = self.timed(stage, topics, "sustained")
         run.check()
         run.sampler.end()
         used = run.sampler.used(found["began_s"], found["ended_s"])
         return {
             **{name: found[name] for name in ("p50_ms", "p99_ms", "written_per_s", "duplicates")},
-            **used.per_million(timed),
+            **self.onset(found),
+            **used.per_million(self.rate * self.seconds),
             "peak_mb": run.sampler.peak_kb() / 1024,
         }
 

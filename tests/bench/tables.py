@@ -103,12 +103,13 @@ class TableDrain(Scenario):
                 run.sampler.wait_for_quiet_server()
             run.sampler.end()
         relay = run.sampler.used(monotonic(found["first_ms"]), drained).relay
-        server = run.sampler.used(until=None if contestant.receipts else drained).server
+        used = run.sampler.used(until=None if contestant.receipts else drained)
         per_million = 1e6 / self.rows
         return {
             "rows_per_s": 1000 * self.rows / max(1, found["last_ms"] - found["first_ms"]),
             "cpu_s_per_million": relay * per_million,
-            "server_s_per_million": server * per_million,
+            "server_s_per_million": used.server * per_million,
+            "sessions_s_per_million": (used.server - used.walsender) * per_million,
             "peak_mb": run.sampler.peak_kb() / 1024,
             "duplicates": found["duplicates"],
         }

@@ -185,7 +185,7 @@ def _table(contest):
                 f"{statistics.median(run.cpu_us for run in runs):,.0f}",
             ]
         )
-    return markdown(rows)
+    return rows
 
 
 def _lines(contest):
@@ -222,11 +222,9 @@ def compare(stage, rows, asked):
     contest.write(10 * rows, per_transaction=10)
     contest.run(OUTAGE)
     table, lines = _table(contest), _lines(contest)
-    print(f"\n{table}\n")
+    print(f"\n{markdown(table)}\n")
     if asked.write_docs:
-        listed = docs.listed(lines)
-        docs.write_section(
-            "webhook", f"{today()}, {machine()}.\n\n{table}\n\nOutrider has:\n\n{listed}"
-        )
+        brief = markdown(docs.columns(table, "Sender", "Delay, ms", "Events/s", "Peak MB"))
+        docs.write_section("webhook", f"{today()}, {machine()}.\n\n{brief}\n")
         print(f"{docs.PATH} is written")
     return all_hold(lines)

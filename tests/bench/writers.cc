@@ -26,6 +26,16 @@ void check(PGconn* connection, PGresult* result) {
   PQclear(result);
 }
 
+/// When the event with that index is to be written, counted from the first.
+std::int64_t due_ns(const Load& load, std::uint64_t index) {
+  const auto seconds = [](std::uint64_t events, std::uint64_t rate) {
+    return static_cast<double>(events) / static_cast<double>(rate);
+  };
+  const std::uint64_t slow = std::min(index, load.lead_in);
+  return static_cast<std::int64_t>(
+      (seconds(slow, load.lead_in_rate) + seconds(index - slow, load.rate)) * kNsPerSecond);
+}
+
 }  // namespace
 
 std::int64_t now_ns() {
@@ -73,9 +83,7 @@ void Writers::write(std::uint64_t writer) {
     }
     std::vector<const char*> values;
     for (const std::string& text : texts) values.push_back(text.c_str());
-    const std::int64_t due =
-        began_ns_ + static_cast<std::int64_t>(static_cast<double>(i) * kNsPerSecond /
-                                              static_cast<double>(load_.rate));
+    const std::int64_t due = began_ns_ + due_ns(load_, i);
     if (const std::int64_t early = due - now_ns(); early > 0) {
       std::this_thread::sleep_for(std::chrono::nanoseconds(early));
     }

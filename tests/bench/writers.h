@@ -20,6 +20,8 @@ struct Load {
   std::uint64_t first = 1;
   std::uint64_t count = 0;
   std::uint64_t rate = 1'000;  ///< Events a second, all writers together.
+  std::uint64_t lead_in = 0;   ///< So many of the first events come at `lead_in_rate`.
+  std::uint64_t lead_in_rate = 500;
   std::uint64_t keys = 1'000;  ///< A multiple of writers × transaction_rows.
   std::uint64_t writers = 4;
   std::uint64_t transaction_rows = 1;  ///< `count` is a multiple of it.

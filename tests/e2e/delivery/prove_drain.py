@@ -41,7 +41,8 @@ def prove(short):
     assert not failures(state.data), "\n".join(failures(state.data))
     # A short run is mostly starting up: it shows that the bench works, not how fast.
     missed = [f"{what}: {reached}, wanted {limit}"
-              for what, limit, reached, holds in goals.lines(state.runs, GOALS) if holds is False]
+              for what, limit, reached, holds
+              in goals.lines(state.runs, GOALS) + goals.memory_lines(state.runs) if holds is False]
     for line in missed:
         say(line)
     assert short or not missed, "; ".join(missed)
