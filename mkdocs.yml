@@ -50,13 +50,14 @@ nav:
       - docs/manual/dead-letters.md
       - docs/manual/missing-events.md
       - docs/manual/troubleshooting.md
-  - Guides:
+  - "Guides: Install and deploy":
       - docs/guides/installation.md
       - docs/guides/containers.md
       - docs/guides/kubernetes.md
       - docs/guides/managed-services.md
       - docs/guides/migration-tools.md
       - docs/guides/security.md
+  - "Guides: Prepare a destination":
       - docs/guides/sinks/overview.md
       - docs/guides/sinks/kafka.md
       - docs/guides/sinks/rabbitmq.md
@@ -64,26 +65,33 @@ nav:
       - docs/guides/sinks/sqs.md
       - docs/guides/sinks/webhook.md
       - docs/guides/schema-registry.md
+  - "Guides: Start from what you have":
       - docs/guides/migrating.md
       - docs/guides/frameworks.md
       - docs/guides/snapshots.md
+  - "Guides: Write your services":
       - docs/examples/README.md
       - docs/guides/cpp.md
       - docs/guides/embedding.md
       - docs/examples/order-service/README.md
       - docs/examples/parcel-service/README.md
       - docs/guides/scheduled-events.md
+  - "Guides: Work without a replication slot":
       - docs/guides/polling.md
       - docs/guides/change-over.md
+  - "Guides: Serve several tenants or brokers":
       - docs/guides/tenants.md
       - docs/guides/filters.md
+  - "Guides: Change the database safely":
       - docs/guides/schema-changes.md
       - docs/guides/large-transactions.md
       - docs/guides/plugins.md
       - docs/guides/failover.md
       - docs/guides/moving-servers.md
+  - "Guides: Follow your events":
       - docs/guides/verifying.md
       - docs/guides/spans.md
+  - "Guides: Move to a new release":
       - docs/guides/upgrading.md
       - docs/CHANGELOG.md
   - Reference:

@@ -4,6 +4,7 @@ The README is the first page, and the manual is below docs/. No link has to be r
 that a message names is also a path on the site.
 """
 
+import json
 import re
 from pathlib import Path
 from typing import Any
@@ -12,6 +13,7 @@ from mkdocs.structure.files import File, Files  # type: ignore[import-not-found]
 
 ROOT = Path(__file__).resolve().parents[2]
 BESIDE_THE_MANUAL = ("README.md", "LICENSE", "scripts/site/site.css")
+NOT_SEARCHED = "docs/internals/"
 
 
 def on_files(files: Any, config: Any) -> Any:
@@ -31,3 +33,13 @@ def on_files(files: Any, config: Any) -> Any:
 def on_page_content(html: str, **_context: Any) -> str:
     """Unescapes the bars in a table's code spans, as GitHub does."""
     return re.sub(r"<td\b.*?</td>", lambda cell: cell[0].replace("\\|", "|"), html)
+
+
+def on_post_build(config: Any) -> None:
+    """Takes the internals out of the search, where they would crowd out the pages for users."""
+    path = Path(config.site_dir, "search/search_index.json")
+    index = json.loads(path.read_text("utf-8"))
+    index["docs"] = [
+        entry for entry in index["docs"] if not entry["location"].startswith(NOT_SEARCHED)
+    ]
+    path.write_text(json.dumps(index), "utf-8")

@@ -21,7 +21,7 @@ from support.rigs.shipped_sql import run_file
 
 RATE = 1_000
 TOPIC = "cleaned"
-#: As docs/manual/running.md says for a busy outbox; the server looks a minute apart by default.
+#: As docs/reference/receipts.md says for a busy outbox; the server looks a minute apart by default.
 VACUUM = {"autovacuum_naptime": "5s", "autovacuum_vacuum_cost_delay": "0"}
 
 _CONFIRMED = "SELECT 1 FROM pg_replication_slots WHERE confirmed_flush_lsn >= %s::pg_lsn"

@@ -85,6 +85,16 @@ def test_every_page_is_once_in_the_navigation_which_begins_with_the_main_path():
     assert listed[:9] == [os.path.normpath(f"docs/{link}") for link in main_path]
 
 
+def test_the_navigation_groups_the_guides_as_the_contents_do():
+    table = read("docs/README.md").partition("## Guides")[2].partition("\n## ")[0]
+    contents = [(task, [f"docs/{link}" for link in re.findall(r"\]\((.*?)\)", links)])
+                for task, links in re.findall(r"^\| (.*?) \| (\[.*) \|$", table, flags=re.M)]
+    groups = re.findall(r'^  - "Guides: (.*)":\n((?: {6}- .*\n)+)', read("mkdocs.yml"), flags=re.M)
+    assert [(task, re.findall(r"\S+\.md", pages)) for task, pages in groups] == contents
+    grouped = {page for _task, pages in contents for page in pages}
+    assert {page for page in PAGES if page.startswith("docs/guides/")} <= grouped
+
+
 @pytest.mark.parametrize("page", ["stored-formats.md", "dependencies.md"])
 def test_files_that_the_lists_of_the_internals_name_exist(page):
     files = [str(path) for folder in ("src", "include", "sql", "tests")

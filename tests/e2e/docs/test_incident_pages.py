@@ -8,7 +8,7 @@ import yaml
 
 from support.cleanup import wait_until
 from support.rigs.quickstart import Terminal, blocks, first_terminal, quickstart_blocks
-from support.rigs.reader import Reader, shell_blocks, shows
+from support.rigs.reader import Reader
 from support.rigs.relay import EXIT_FATAL
 from support.servers.kafka_broker import fetch_libs
 from support.servers.postgres_cluster import PostgresCluster
@@ -27,9 +27,8 @@ def configure_kafka(terminal, settings):
 
 
 def retry_a_dead_letter(reader):
-    reader.run("Causing a dead letter on a test system")
+    reader.run("Dead letters")
     reader.repeat("Finding a dead letter")
-    reader.run("Finding a dead letter")
     reader.run("Finding a dead letter")
     (larger,) = blocks(DEAD_LETTERS, "Fixing the cause", "yaml")
     configure_kafka(reader.terminal, yaml.safe_load(larger)["kafka"])
@@ -53,24 +52,14 @@ def wait_for_free_slot(cluster):
     wait_until(lambda: cluster.scalar(is_free), 30, "the slot to be free")
 
 
-def watch_an_automatic_repair(reader, log):
-    reader.run("Automatic repair")
-    shown_log = next(block.output for block in shell_blocks(MISSING_EVENTS) if block.output)
-    with reader.start("Automatic repair", log):
-        reader.repeat("Automatic repair")
-        assert shows(log.read_text(), shown_log), log.read_text()
-
-
 @contextlib.contextmanager
 def repaired_by_hand(reader, log):
     """The relay runs on within the context."""
-    reader.run("A lost slot that needs you")
-    reader.run("A lost slot that needs you", code=EXIT_FATAL)
+    reader.run("Rehearsing the incident", code=EXIT_FATAL)
     reader.run("Find out what has happened", code=EXIT_FATAL)
-    reader.run("Read the plan", code=NEEDS_APPLY)
-    reader.run("Apply it", code=DECISION)
-    with reader.start("Apply it", log):
-        reader.run("Apply it")
+    reader.run("Repair it", code=NEEDS_APPLY)
+    reader.run("Repair it", code=DECISION)
+    with reader.start("Repair it", log):
         reader.repeat("Gaps")
         reader.run("Gaps")
         reader.run("Gaps")
@@ -95,7 +84,7 @@ def test_a_reader_retries_a_dead_letter_and_repairs_a_lost_slot(kafka, consumer,
     variables = set_up.partition("outrider init")[0]
     with PostgresCluster(auth="scram-sha-256", dead_letters=False) as cluster:
         cluster.create_database("shop")
-        terminal = Terminal(cluster, kafka, tools=("kcat", "grep", "sort"))
+        terminal = Terminal(cluster, kafka)
         terminal.save_configuration()
         with Reader(terminal, DEAD_LETTERS, MISSING_EVENTS, TROUBLESHOOTING) as reader:
             reader.type(variables)
@@ -103,10 +92,10 @@ def test_a_reader_retries_a_dead_letter_and_repairs_a_lost_slot(kafka, consumer,
                 terminal.wait_for_status("ready, streaming")
                 reader.type(first_event)
                 retry_a_dead_letter(reader)
+                reader.run("Rehearsing the incident")
+                consumer.read_until(terminal.topic, 3)
             wait_for_free_slot(cluster)
-            watch_an_automatic_repair(reader, tmp_path / "second.log")
-            wait_for_free_slot(cluster)
-            with repaired_by_hand(reader, tmp_path / "third.log"):
+            with repaired_by_hand(reader, tmp_path / "second.log"):
                 troubleshoot(reader)
-    keys = sorted(record.key for record in consumer.read_until(terminal.topic, 6))
-    assert keys == [b"17", b"31", b"41", b"42", b"43", b"44"]
+    keys = sorted(record.key for record in consumer.read_until(terminal.topic, 5))
+    assert keys == [b"17", b"31", b"41", b"42", b"43"]

@@ -6,9 +6,19 @@ import re
 import pytest
 
 from support import manual_site, named_pages
+from support.cleanup import wait_until
+from support.clients.browser import Browser
 from support.downloads.fetch import run
 from support.markdown import anchors
 from support.paths import CHECKOUT
+
+LAPTOP_WIDTH = 1280
+# The theme's script wraps each table in an element that hides what does not fit.
+CUT_TABLES = """[...document.querySelectorAll(".rst-content table")]
+  .filter(table => table.offsetWidth > table.parentElement.clientWidth + 1)
+  .map(table => table.rows[0].innerText)"""
+IS_LAID_OUT = """document.readyState === "complete"
+  && !document.querySelector(".rst-content :not(.wy-table-responsive) > table")"""
 
 
 def page_of(site, path):
@@ -33,6 +43,8 @@ def test_the_site_is_the_manual_with_its_anchors_and_search(site):
     check_named_pages_exist(site)
     check_nothing_is_loaded_from_another_host(site)
     check_search_finds_an_alert_once(site)
+    check_search_has_every_page_but_the_internals(site)
+    check_tables_are_shown_whole(site)
 
 
 def check_anchors_are_those_of_github(site):
@@ -62,7 +74,33 @@ def check_nothing_is_loaded_from_another_host(site):
         assert remote.findall(file.read_text("utf-8")) == [], file
 
 
+def search_entries(site):
+    return json.loads((site / "search/search_index.json").read_text("utf-8"))["docs"]
+
+
 def check_search_finds_an_alert_once(site):
-    entries = json.loads((site / "search/search_index.json").read_text("utf-8"))["docs"]
+    entries = search_entries(site)
     found = [entry["location"] for entry in entries if entry["title"] == "OutriderSlotLost"]
     assert found == ["docs/reference/alerts.html#outriderslotlost"]
+
+
+def check_search_has_every_page_but_the_internals(site):
+    searched = {site / entry["location"].partition("#")[0] for entry in search_entries(site)}
+    internals = set(site.glob("docs/internals/**/*.html"))
+    assert internals
+    assert searched == {site / "index.html", *site.glob("docs/**/*.html")} - internals
+
+
+def cut_tables(browser, page):
+    browser.open(page.as_uri())
+    is_open = f"location.href === {json.dumps(page.as_uri())} && {IS_LAID_OUT}"
+    wait_until(lambda: browser.script(is_open), 30, f"{page} to be shown")
+    return browser.script(CUT_TABLES)
+
+
+def check_tables_are_shown_whole(site):
+    pages = [page for page in site.rglob("*.html") if "<table" in page.read_text("utf-8")]
+    assert len(pages) > 20
+    with Browser(width=LAPTOP_WIDTH) as browser:
+        cut = {page.name: tables for page in pages if (tables := cut_tables(browser, page))}
+    assert cut == {}

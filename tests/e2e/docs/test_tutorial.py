@@ -16,7 +16,13 @@ from support.rigs.relay import ROOT, binary, environment
 
 PAGE = pathlib.Path(ROOT, "docs", "manual", "tutorial.md")
 BLOCK = re.compile(r"^```sh\n(.*?)^```\n(?:\n```text\n(.*?)^```)?", flags=re.M | re.S)
+EMIT = r"^psql [^\n]*(?:outrider\.emit[^\n]*|<<'SQL'.*?^SQL)\n"
 SHELL = 'while read -r line; do eval "$line"; echo "[exit code $?]"; done'
+# The test is quicker than a reader, and a slot that is still in use cannot be dropped.
+SLOT_IS_FREE = ('psql "$ADMIN" -Atc "SELECT active FROM pg_replication_slots"', "f")
+RECOVERY = """… slot created pipeline=shop slot=outrider …
+… a recovery begins: rows without a receipt are sent from the table …
+… the recovery is complete pipeline=shop slot=outrider rows=1 …"""
 
 
 def run_block(shell, script, expected):
@@ -53,7 +59,9 @@ def test_the_tutorial_runs_as_written():
         Keyboard(["bash", "-c", SHELL], cwd=ROOT, env=variables) as shell,
     ):
         servers.expect("ready: ", 600)
-        for commands, expected in steps:
+        (drop,) = (at for at, (commands, _) in enumerate(steps) if "pg_drop_" in commands)
+        checked = [*steps[:drop], SLOT_IS_FREE, *steps[drop:], ("cat relay.log", RECOVERY)]
+        for commands, expected in checked:
             (folder / "block.sh").write_text(commands)
             run_block(shell, folder / "block.sh", expected)
         shell.type('echo "traced=$ID."\n')
@@ -63,10 +71,11 @@ def test_the_tutorial_runs_as_written():
         # The earlier calls still work with the last configuration.
         calls = [commands for commands, _ in steps if "outrider.emit(" in commands]
         start = "outrider run -c outrider.yaml 2>>relay.log &\n"
-        emits = re.findall(r"^psql .*?^SQL\n", "".join(calls), flags=re.M | re.S)
+        emits = re.findall(EMIT, "".join(calls), flags=re.M | re.S)
+        assert len(emits) == 3
         (folder / "block.sh").write_text(start + "".join(emits))
         run_block(shell, folder / "block.sh", "")
-        records = Consumer(f"127.0.0.1:{ports['19092']}").read_until("outbox.event.order", 3, 120)
+        records = Consumer(f"127.0.0.1:{ports['19092']}").read_until("outbox.event.order", 4, 120)
         types = {record.header("outrider.event_type") for record in records}
         assert types == {b"OrderPlaced", b"Order Shipped"}
         (folder / "block.sh").write_text(steps[-1][0])

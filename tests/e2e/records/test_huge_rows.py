@@ -1,4 +1,4 @@
-"""A huge row is resident at most about twice, and is then freed (docs/manual/running.md).
+"""A huge row is resident at most about twice, and is then freed (docs/reference/performance.md).
 
 Each test prints its figures: run it with -rP to see them, and with HUGE_ROW_MB for another size.
 """
@@ -221,7 +221,7 @@ def test_the_shipped_memory_limits_agree_with_the_docs():
         "deploy/kubernetes/base/deployment.yaml": r"limits: \{memory: (\d+)Mi",
         "packaging/systemd/outrider@.service": r"MemoryMax=(\d+)M",
         "docker/compose.yaml": r"mem_limit: (\d+)m",
-        "docs/manual/running.md": r"\| (\d+) MiB \(the unit's default\)",
+        "docs/manual/running.md": r"systemd unit allows\s(\d+) MiB",
     }
     limits = {
         name: set(re.findall(pattern, pathlib.Path(ROOT, name).read_text(encoding="utf-8")))

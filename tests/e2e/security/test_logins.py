@@ -131,15 +131,15 @@ def test_the_guide_sends_the_rows_of_an_existing_outbox(reader, broker, tmp_path
     manual.run("Prepare PostgreSQL")
     manual.run("Prepare the database", replace={"--with emit ": ""})
     with manual.start("Start the relay", tmp_path / "log"):
-        terminal.wait_for_status("ready, ")
+        manual.repeat("Start the relay")
         if not snapshot:
-            manual.run("Send the unsent rows of an existing outbox")
+            Reader(terminal, "docs/guides/snapshots.md").run("Sending only some of the old rows")
         cluster.psql(row % (4, "NULL"), "shop")
         expected = [(b"17", b"%d" % number) for number in range(1 if snapshot else 2, 5)]
         records = Consumer(broker.bootstrap_servers).read_until(terminal.topic, len(expected), 120)
         assert [(record.key, record.value) for record in records] == expected
         if snapshot:
-            manual.run("Compare the table with Kafka")
+            manual.run("Start the relay")  # The last block there verifies the table.
 
 
 @pytest.mark.parametrize("words", ["doctor", "verify"])
