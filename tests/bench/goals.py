@@ -8,7 +8,7 @@ import dataclasses
 import re
 import statistics
 
-from support.downloads import released
+from support.downloads import released, unstable_postgres
 
 OURS = "outrider-pgoutput"
 OURS_JSON = "outrider-wal2json"
@@ -36,7 +36,7 @@ MANY_PARTITIONS_ONCE = "once-5k-144p-2ms"
 HALF_THE_LOAD = "sustained-2500-144p-2ms"
 QUIET = "live-1k"
 #: Debian has wal2json 2.7 only for this version of PostgreSQL.
-NEWER_POSTGRES = 18
+NEWER_POSTGRES = unstable_postgres.WITH_WAL2JSON
 BUSY_NEWER = f"busy-postgres-{NEWER_POSTGRES}"
 FOREIGN_COMMITS_PER_S = 5_000
 MODES = ("pgoutput", "wal2json", "pgoutput-exactly-once")

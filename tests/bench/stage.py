@@ -135,7 +135,7 @@ class Stage:
                 self._network = network.Network(programs)
             except OSError as error:
                 self.no_distance = f"no network namespace with a TUN device; root may: {error}"
-        self._start_postgres(self._new_postgres(self.shape))
+        self._use(self._new_postgres(self.shape))
         self.kafka = (DistantBroker if self._network else KafkaBroker)(
             log_append_time=True, heap="1g", measured=measured,
             settings={"log.segment.delete.delay.ms": "1000"})
@@ -149,12 +149,10 @@ class Stage:
                     "max_slot_wal_keep_size": "-1",
                     "shared_buffers": f"{shape.shared_buffers_mb}MB"}
         if shape.postgres_major is None:
-            return PostgresCluster(settings=settings, start=False)
-        with self.outside():  # It may download.
-            return cluster_with_wal2json(shape.postgres_major, settings=settings, start=False)
-
-    def _start_postgres(self, cluster):
-        self.cluster, self._data = cluster, None
+            cluster = PostgresCluster(settings=settings, start=False)
+        else:
+            with self.outside():  # It may download.
+                cluster = cluster_with_wal2json(shape.postgres_major, settings=settings, start=False)
         if self._network:
             cluster.append_settings({"listen_addresses": "*"})
             with open(os.path.join(cluster.data_dir, "pg_hba.conf"), "a",
@@ -162,7 +160,10 @@ class Stage:
                 rules.write("host all all samenet trust\n")
         cluster.start()
         create_tables(cluster)
-        self._watch = cluster.connect()
+        return cluster
+
+    def _use(self, cluster):
+        self.cluster, self._watch, self._data = cluster, cluster.connect(), None
 
     def __enter__(self):
         return self
@@ -193,7 +194,7 @@ class Stage:
                 return f"its PostgreSQL cannot be had: {str(error).splitlines()[0]}"
             self._watch.close()
             self.cluster.close()
-            self._start_postgres(cluster)
+            self._use(cluster)
             synced = False
         if shape.production != synced:
             self.cluster.set("fsync", "on" if shape.production else None)

@@ -18,6 +18,7 @@ _DOWNLOADS = {
     "postgres": "servers.postgres_majors:fetch",
     "promtool": "downloads.promtool:fetch",
     "rabbitmq": "downloads.rabbitmq_package:fetch",
+    "wal2json": "downloads.unstable_postgres:fetch",
     "webhooks": "downloads.standard_webhooks:fetch",
 }
 

@@ -3,10 +3,16 @@
 from support.downloads.fetch import fetched
 from support.downloads.newer_debian import unpack
 
+#: Its wal2json is 2.7 or later, which can leave out empty transactions.
+WITH_WAL2JSON = 18
 _PACKAGES = {
-    18: ("postgresql-18", "postgresql-18-wal2json"),
+    WITH_WAL2JSON: ("postgresql-18", "postgresql-client-18", "postgresql-18-wal2json"),
     19: ("postgresql-19", "postgresql-client-19"),
 }
+
+
+def fetch():
+    home(WITH_WAL2JSON)
 
 
 def home(major):
