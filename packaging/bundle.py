@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Copies a binary to FOLDER/bin and its libraries of conda-forge to FOLDER/lib/outrider.
+"""Copies a binary to FOLDER/bin and the libraries that it brings along to FOLDER/lib/outrider.
 
 Usage: bundle.py BINARY FOLDER. The folder can be moved anywhere. Prints "portable" if it needs only
 glibc, or else "system".
@@ -34,7 +34,9 @@ def relocated(content: bytes, placeholder: bytes) -> bytes:
     return re.sub(re.escape(placeholder) + rb"[^\0]*", replace, content)
 
 
-def _content(path: Path, package: origins.CondaPackage) -> bytes:
+def _content(path: Path, package: origins.CondaPackage | None) -> bytes:
+    if package is None:
+        return path.read_bytes()
     name = str(path.relative_to(package.prefix))
     content = package.unpacked(name).read_bytes()
     for entry in json.loads(package.unpacked("info/paths.json").read_bytes())["paths"]:
@@ -76,6 +78,7 @@ def bundle(binary: Path, folder: Path) -> bool:
     for library in found:
         if library.conda:
             prefix = library.conda.prefix
+        if library.is_bundled:
             files.append(folder / "lib" / "outrider" / library.name)
             _put(_content(library.path, library.conda), files[-1], 0o644)
     if prefix:

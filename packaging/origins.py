@@ -1,4 +1,8 @@
-"""The libraries that a binary loads, and the package of conda-forge or Debian that each is from."""
+"""The libraries that a binary loads, and the package of conda-forge or Debian that each is from.
+
+SHIPPED_LIBRDKAFKA may name the folder of scripts/dev/librdkafka.sh. Its library then counts in place
+of conda-forge's.
+"""
 
 import functools
 import json
@@ -12,6 +16,7 @@ from typing import Any
 _GLIBC = re.compile(r"(ld-linux.*|lib(c|dl|m|mvec|pthread|resolv|rt|util))\.so\.\d+")
 # Kerberos is the only mechanism that librdkafka takes from Cyrus SASL, which loads it at run time.
 _SASL_PLUGIN = "sasl2/libgssapiv2.so"
+_LIBRDKAFKA = "librdkafka.so.1"
 
 
 @dataclass(frozen=True)
@@ -34,7 +39,7 @@ class CondaPackage:
 
 @dataclass(frozen=True)
 class Library:
-    """`name` is what the loader asks for; `conda` is None for a library of the system."""
+    """`name` is what the loader asks for; `conda` is None unless conda-forge has built it."""
 
     name: str
     path: Path
@@ -43,6 +48,16 @@ class Library:
     @property
     def is_glibc(self) -> bool:
         return _GLIBC.fullmatch(self.name) is not None
+
+    @property
+    def source_record(self) -> Path | None:
+        """If we have built it, the folder with its source package's version and copyright."""
+        folder = self.path.parents[1]
+        return folder if self.name == _LIBRDKAFKA and (folder / "copyright").exists() else None
+
+    @property
+    def is_bundled(self) -> bool:
+        return bool(self.conda or self.source_record)
 
 
 def output(*command: str | Path) -> str:
@@ -74,6 +89,10 @@ def _linked(binary: Path) -> dict[str, Path]:
 def libraries(binary: Path) -> list[Library]:
     """All that it loads, directly or not, sorted by name."""
     paths = _linked(binary)
+    shipped = os.environ.get("SHIPPED_LIBRDKAFKA")
+    if shipped and _conda_owner(paths[_LIBRDKAFKA]):
+        own = Path(shipped, "lib", _LIBRDKAFKA).resolve(strict=True)
+        paths = {**_linked(own), **paths, _LIBRDKAFKA: own}
     for name, path in list(paths.items()):
         if name.startswith("libsasl2.") and _conda_owner(path):
             plugin = (path.parent / _SASL_PLUGIN).resolve(strict=True)
@@ -83,7 +102,7 @@ def libraries(binary: Path) -> list[Library]:
 
 def portable(found: list[Library]) -> bool:
     """Whether glibc is all that it takes from the system."""
-    return all(library.conda or library.is_glibc for library in found)
+    return all(library.is_bundled or library.is_glibc for library in found)
 
 
 def debian_owners(paths: list[Path]) -> set[str]:

@@ -29,8 +29,9 @@ conda_environment() {
 }
 
 has_conda() { command -v micromamba >/dev/null || command -v conda >/dev/null; }
+need_conda_packages() { conda_environment environment.yml "$CONDA_ENV" build/conda{,-debug,-ship}; }
 need_conda() {
-  conda_environment environment.yml "$CONDA_ENV" build/conda{,-debug,-ship}
+  need_conda_packages
   need_source librabbitmq RabbitMQ
   need_source nats.c NATS
 }

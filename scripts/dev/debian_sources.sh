@@ -1,5 +1,5 @@
-# Part of ./dev: rabbitmq-c and nats.c for the conda environment, since conda-forge has neither.
-# They are built from Debian's source packages, as static libraries.
+# Part of ./dev: building from Debian's source packages. rabbitmq-c and nats.c go into the conda
+# environment as static libraries, since conda-forge has neither.
 # shellcheck shell=bash
 
 # SHA-256 of the upstream archives that may be used. The distribution's patches are not pinned: they
@@ -8,6 +8,7 @@ readonly SOURCE_ARCHIVES=(
   437d45e0e35c18cf3e59bcfe5dfe37566547eb121e69fca64b98f5d2c1c2d424  # rabbitmq-c 0.11.0
   7b652df52c0de4d19ca36c798ed81378cba7a03a0f0c5d498881ae2d79b241c2  # rabbitmq-c 0.15.0
   1765533bbc1270ab7c89e3481b4778db7d1e7b4db2fa906b6602cd5c02846222  # nats.c 3.10.1
+  4d53568c13717b167d12c7b2a0fe12aeb5d6bfe02de53df5b68f86d870a81b33  # librdkafka 2.14.2
 )
 
 # debian_source <empty folder> <package> [<suite>]: unpacks it, patched, as source/ there. apt gets
@@ -78,13 +79,18 @@ install_nats.c() {
     ln -sf libnats_static.a "$CONDA_ENV/lib/libnats.a"
 }
 
-# install_source <empty folder> <package>: share/PACKAGE is for packaging/sbom.py.
+source_version() { sed -n '1s/.*(\(.*\)).*/\1/p' "$1/source/debian/changelog"; }
+
+# record_source <folder> <record's folder>: what packaging/sbom.py says of the package.
+record_source() {
+  mkdir -p "$2" && cat "$1"/source/{LICENSE*,debian/copyright} >"$2/copyright" &&
+    source_version "$1" >"$2/version"
+}
+
+# install_source <empty folder> <package>
 install_source() {
   local record=$CONDA_ENV/share/$2
-  "install_$2" "$1" &&
-    mkdir -p "$record" && cat "$1"/source/{LICENSE*,debian/copyright} >"$record/copyright" &&
-    sed -n '1s/.*(\(.*\)).*/\1/p' "$1/source/debian/changelog" >"$record/version" &&
-    hardening_flags >"$record/flags"
+  "install_$2" "$1" && record_source "$1" "$record" && hardening_flags >"$record/flags"
 }
 
 # need_source <package> <sink>: where it is not to be had, the relay is built without that sink.

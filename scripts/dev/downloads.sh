@@ -29,7 +29,7 @@ fetch_test_tools() {
   browser
   download postgres promtool patroni aws deploy-tools kafka elasticmq rabbitmq webhooks nats otlp
   download pgbouncer
-  if has_conda; then download librdkafka; fi
+  if has_conda; then need_librdkafka; fi
   # This writes the tests' bytecode, which all workers would otherwise compile side by side. The
   # run itself reports what cannot be collected.
   "$PYTHON" -m pytest -c tests/pytest.ini --collect-only tests/e2e >/dev/null 2>&1 || true

@@ -131,7 +131,8 @@ setup() {
     clang) need_for_tests "clang builds" $PACKAGES_TEST $PACKAGES_CLANG ;;
     lint) need_for_tests "lint" $PACKAGES_TEST $PACKAGES_LINT ;;
     conda) need_conda ;;
-    *) die "setup knows build, demo, test, bench, clang, lint and conda, not \"$1\"" ;;
+    librdkafka) need_librdkafka ;;
+    *) die "setup knows build, demo, test, bench, clang, lint, conda and librdkafka, not \"$1\"" ;;
   esac
 }
 

@@ -23,7 +23,7 @@ build_hardened() {
 # an empty OUTRIDER_LIBRARY leaves the library out.
 # shellcheck disable=SC2086  # Lists of words.
 command_package() {
-  local preset=conda-ship library=${OUTRIDER_LIBRARY:-}
+  local preset=conda-ship library=${OUTRIDER_LIBRARY:-} program librdkafka=""
   if uses_apt; then need "the packages" $PACKAGES_PACKAGE; fi
   if uses_apt && ! has_conda; then preset=ship; setup build; fi
   # Before conda's programs are on the PATH.
@@ -37,7 +37,12 @@ command_package() {
     PATH=$CONDA_ENV/bin:$PATH
   fi
   [[ -n ${OUTRIDER_BIN:-} ]] || build_hardened "$preset" outrider src/app/outrider
+  program=${OUTRIDER_BIN:-build/$preset/src/app/outrider}
+  if [[ $(ldd "$program") == */conda-env/* ]]; then
+    need_librdkafka
+    librdkafka=$SHIPPED_LIBRDKAFKA
+  fi
   say "packaging"
-  run packaging/release-files.sh "${OUTRIDER_BIN:-build/$preset/src/app/outrider}" \
+  run env SHIPPED_LIBRDKAFKA="$librdkafka" packaging/release-files.sh "$program" \
     "${1:-build/package}" "$library" || die "packaging failed"
 }

@@ -41,6 +41,7 @@ test_ci() {
   if $has_mutants; then build "$PRESET" simulators; else ctest_options=(-LE '^mutant$'); fi
   lint_new lint || FAILED=1
   ctest_run "$PRESET" all "${ctest_options[@]}"
+  if has_conda; then test_merging_sink "$PRESET"; fi
   python_tests ci -n "$(test_workers $CI_WORKERS_PER_CORE)" "${ignored[@]}" \
     tests/e2e -m "$marks and not alone"
   test_alone "${ignored[@]}" -m "$marks and alone"

@@ -34,10 +34,30 @@ test_simulators() {
   run_queued simulator
 }
 
-# Sets LD_LIBRARY_PATH, which the caller has made local, to the librdkafka that the packages carry.
+# load_shipped_librdkafka [<sanitizer>]: sets LD_LIBRARY_PATH, which the caller has made local, to
+# the librdkafka that the packages carry.
 load_shipped_librdkafka() {
-  LD_LIBRARY_PATH=$(PYTHONPATH=tests "$PYTHON" -m support.downloads.shipped_librdkafka) ||
-    die "a download failed"
+  need_librdkafka "$@"
+  LD_LIBRARY_PATH=$SHIPPED_LIBRDKAFKA${1:+-$1}/alone
+}
+
+# test_merging_sink <preset> [<sanitizer>]: the Kafka sink's fault tests, with that library.
+test_merging_sink() {
+  local -x LD_LIBRARY_PATH
+  load_shipped_librdkafka "${@:2}"
+  ctest_run "$1" merging -R '^fault_kafka_[0-9]+$'
+}
+
+# test_sanitized_librdkafka <preset> <sanitizer>: our addition, with the library's own code under
+# that sanitizer too.
+test_sanitized_librdkafka() {
+  local -x TEST_LIBRDKAFKA_SANITIZER=$2
+  local -x TSAN_OPTIONS="suppressions='$PWD/tests/e2e/packaging/librdkafka/races.txt'"
+  [[ -z ${STOCK_LIBRDKAFKA:-} ]] || return 0
+  need_librdkafka "$2"
+  python_tests "$1-librdkafka" -n "$(test_workers)" tests/e2e/packaging/test_merging_library.py \
+    -m "not full"
+  test_merging_sink "$@"
 }
 
 # The long tests run with the shipped librdkafka. Those of packaging choose their own libraries.
@@ -96,8 +116,8 @@ test_threads() {
   local files=(delivery/test_smoke.py operations/test_reload.py operations/test_reload_command.py
     nats/test_nats.py rabbitmq/test_rabbitmq.py schema_registry/test_schema_registry.py)
   fetch_brokers
-  download librdkafka
   build tsan outrider unit_loop fault_kafka
+  test_sanitized_librdkafka tsan thread
   # Debian's librdkafka starts C11 threads, in which the sanitizer crashes.
   local -x LD_LIBRARY_PATH
   load_shipped_librdkafka
@@ -145,7 +165,10 @@ test_part() {
     rabbitmq) test_rabbitmq_4 ;;
     nats) test_newer_nats ;;
     simulator) test_simulators ;;
-    asan) build asan; ctest_run asan all; test_restarts asan ;;
+    asan)
+      build asan; ctest_run asan all
+      test_sanitized_librdkafka asan address; test_restarts asan
+      ;;
     tsan) test_threads ;;
     clang) build clang; ctest_run clang all ;;
     fuzz) fuzz_all 60 ;;

@@ -31,10 +31,11 @@ class PartitionQueuesTest : public ::testing::Test {
     settings.bootstrap_servers = broker_.bootstrap_servers();
     settings.properties = {{"statistics.interval.ms", "20"}};
     ConfHandle conf = make_producer_conf(settings).value();
+    const std::optional<RequestMerging> merging = RequestMerging::enable(conf.get());
     client_ = ClientInstance::create(nullptr, std::move(conf), {}).value();
     topic_.reset(rd_kafka_topic_new(client_->client(), "t", nullptr));
     pool_.emplace(*client_, 1);
-    queues_.emplace(*pool_, Partitioner("murmur2", 0ms), fast_pace());
+    queues_.emplace(*pool_, Partitioner("murmur2", 0ms), fast_pace(), merging);
     add(1);
     ASSERT_EQ(next_batch(), 1U);
   }

@@ -80,21 +80,23 @@ Result<> KafkaClient::start() {
   const std::string partitioner = get_property(conf.get(), "partitioner");
   const milliseconds sticky_for(get_number(conf.get(), "sticky.partitioning.linger.ms"));
   const std::optional<int> log_level = StallDiagnosis::configure(conf.get());
+  const std::optional<RequestMerging> merging = RequestMerging::enable(conf.get());
   OUTRIDER_TRY(auto created, ClientInstance::create(&loop_, std::move(conf), settings_.oauth));
   rd_kafka_t* const client = created->client();
   topics_.attach(client, created->queue());
   auto pool = std::make_unique<ProducerPool>(
-      *created, exactly_once() ? 1 : static_cast<std::size_t>(settings_.producers_max));
+      *created, exactly_once() || merging ? 1 : static_cast<std::size_t>(settings_.producers_max));
   ProducerPool& producers = *pool;
   BatchPace pace = last_pace_;
   pace.configure(pace_settings());
-  producer_.reset(new Producer{.instance = std::move(created),
-                               .pool = std::move(pool),
-                               .queues = {producers, Partitioner(partitioner, sticky_for), pace},
-                               .refresh = MetadataRefresh(client),
-                               .stall = StallDiagnosis(log_level),
-                               .compresses = compressed,
-                               .murmur2 = partitioner.starts_with("murmur2")});
+  producer_.reset(
+      new Producer{.instance = std::move(created),
+                   .pool = std::move(pool),
+                   .queues = {producers, Partitioner(partitioner, sticky_for), pace, merging},
+                   .refresh = MetadataRefresh(client),
+                   .stall = StallDiagnosis(log_level),
+                   .compresses = compressed,
+                   .murmur2 = partitioner.starts_with("murmur2")});
   producer_->stall.set_log_level(client);
   return {};
 }

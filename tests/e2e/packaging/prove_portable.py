@@ -18,7 +18,7 @@ import pytest
 
 from support import audit, cleanup
 from support.clients.workload import Workload
-from support.downloads import released
+from support.downloads import released, shipped_librdkafka
 from support.downloads.fetch import conda_installer
 from support.packaging import clean_root, packaged_failures, packaged_sinks
 from support.packaging.portable_build import dev_in_turn
@@ -152,7 +152,8 @@ def _check_libraries(prefix, programs):
     own, *others = json.loads((documents / "outrider.spdx.json").read_text())["packages"]
     assert own["checksums"][0]["checksumValue"] == programs[Path("bin/outrider")]
     listed = {p["name"]: p["versionInfo"] for p in others}
-    assert listed["librdkafka"] == versions["librdkafka"]
+    assert re.sub(r"-\w+", "", listed["librdkafka"]) == versions["librdkafka"]
+    assert versions["librdkafka"].endswith("+merge") != shipped_librdkafka.IS_STOCK
     assert listed.get("librabbitmq", "").startswith(versions["rabbitmq-c"] + "-"), (
         "no RabbitMQ sink"
     )

@@ -96,7 +96,8 @@ def test_no_library_reads_from_the_build_folder(bundle):
     libraries = bundle / "lib" / "outrider"
     for path in libraries.rglob("*.so*"):
         content = path.read_bytes()
-        assert b"shipped-librdkafka" not in content and b"placehold_placehold" not in content, path
+        for folder in (b"shipped-librdkafka", b"conda-env", b"placehold_placehold"):
+            assert folder not in content, path
     assert b'OPENSSLDIR: "/usr/lib/outrider/ssl"\0' in (libraries / "libcrypto.so.3").read_bytes()
     assert b"/etc/gss/mech\0" in (libraries / "libgssapi_krb5.so.2").read_bytes()
 
@@ -104,9 +105,15 @@ def test_no_library_reads_from_the_build_folder(bundle):
 def test_sbom_and_notices_cover_the_bundled_libraries(bundle):
     packages = json.loads((bundle / "outrider.spdx.json").read_text())["packages"]
     bundled = {p["name"]: p for p in packages if p.get("supplier") == "Organization: conda-forge"}
-    assert {"librdkafka", "openssl", "libcurl", "cyrus-sasl", "krb5"} <= set(bundled)
-    librdkafka = bundled["librdkafka"]
-    assert librdkafka["versionInfo"] == version(bundle / "bin" / "outrider", {})[1]["librdkafka"]
+    assert {"openssl", "libcurl", "cyrus-sasl", "krb5"} <= set(bundled)
+    (librdkafka,) = (p for p in packages if p["name"] == "librdkafka")
+    bundled["librdkafka"] = librdkafka
+    loaded = version(bundle / "bin" / "outrider", {})[1]["librdkafka"]
+    # The SBOM also has Debian's revision.
+    assert re.sub(r"-\w+", "", librdkafka["versionInfo"]) == loaded
+    merges = not shipped_librdkafka.IS_STOCK
+    assert loaded.endswith("+merge") == merges
+    assert ("merges Produce requests" in librdkafka.get("sourceInfo", "")) == merges
     assert librdkafka["licenseDeclared"] == "BSD-2-Clause"
     notices = (bundle / "THIRD-PARTY-NOTICES.txt").read_text()
     for name, package in bundled.items():

@@ -12,6 +12,7 @@ from support.clients.consumer import Consumer
 from support.clients.inbox import EFFECTS, InboxConsumer, program, service_driver
 from support.downloads import shipped_librdkafka
 from support.downloads.fetch import fetched, from_conda
+from support.paths import BUILD
 from support.proxies import kafka_wire
 from support.rigs.shipped_sql import run_file
 
@@ -31,7 +32,7 @@ EVERY_LIBRARY = pytest.mark.parametrize(
 
 def driver_with_shipped_librdkafka():
     libraries = Path(shipped_librdkafka.environment()["LD_LIBRARY_PATH"])
-    flags = ["-isystem", libraries.parent / "env/include", libraries / "librdkafka.so.1", "-lpqxx"]
+    flags = ["-isystem", BUILD / "conda-env/include", libraries / "librdkafka.so.1", "-lpqxx"]
     flags += [f"-Wl,--disable-new-dtags,-rpath,{libraries}", "-Wl,--allow-shlib-undefined"]
     return program("service_driver", flags=flags, variant="shipped")
 

@@ -9,7 +9,6 @@ _DOWNLOADS = {
     "deploy-tools": "downloads.deploy_tools:fetch",
     "elasticmq": "servers.elasticmq:fetch_libs",
     "kafka": "servers.kafka_broker:fetch_libs",
-    "librdkafka": "downloads.shipped_librdkafka:fetch",
     "nats": "downloads.nats_tools:fetch",
     "nginx": "servers.nginx:fetch",
     "otlp": "servers.span_collector:fetch",

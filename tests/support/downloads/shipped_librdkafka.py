@@ -1,15 +1,16 @@
 """The librdkafka that the packages carry, for a relay that was built against the system's.
 
-It comes from conda-forge into build/shipped-librdkafka, in the version that environment.yml names.
-`python -m support.downloads.shipped_librdkafka` prints the LD_LIBRARY_PATH for a whole test run.
+`./dev setup librdkafka` builds it into build/shipped-librdkafka; scripts/dev/librdkafka.sh says what
+is there. It merges Produce requests, unless the tests were started with --stock-librdkafka.
 """
 
-import re
-import shutil
-from pathlib import Path
+import functools
+import os
 
-from support.downloads.fetch import conda_installer, fetched, from_conda, run
-from support.paths import CHECKOUT
+from support.downloads.fetch import conda_installer, run
+from support.paths import BUILD, CHECKOUT
+
+IS_STOCK = bool(os.environ.get("STOCK_LIBRDKAFKA"))
 
 
 def environment():
@@ -21,39 +22,27 @@ def environment():
     return {"LD_LIBRARY_PATH": fetch()}
 
 
+def merging_environment():
+    """The same, for a test that is about merged requests."""
+    import pytest
+
+    if IS_STOCK:
+        pytest.skip("the stock librdkafka does not merge requests")
+    return environment()
+
+
+@functools.cache
+def folder():
+    """Builds the library if it is not there."""
+    run(CHECKOUT / "dev", "setup", "librdkafka")
+    return (BUILD / "shipped-librdkafka").resolve()
+
+
 def fetch():
-    """The folder with librdkafka and what it loads; installs them if they are not there."""
-    return str(fetched("shipped-librdkafka", _requirement(), _install) / "lib")
+    """The folder with librdkafka and what it loads."""
+    return str(folder() / "lib")
 
 
 def for_every_program():
     """A folder without OpenSSL and libcurl, because servers and tools must keep the system's."""
-    libraries = Path(fetch())
-
-    def link(folder):
-        for name in ("librdkafka", "libsasl2"):
-            for library in libraries.glob(f"{name}.so.*"):
-                shutil.copy(library, folder, follow_symlinks=False)
-
-    return fetched("shipped-librdkafka/alone", _requirement(), link)
-
-
-def _requirement():
-    manifest = (CHECKOUT / "environment.yml").read_text(encoding="utf-8")
-    return re.search(r"^\s*- (librdkafka\b[^#\n]*)", manifest, re.M).group(1).strip()
-
-
-def _install(folder):
-    prefix, libraries = folder / "env", folder / "lib"
-    from_conda(prefix, _requirement(), "patchelf")
-    # Not all of env/lib: its ncurses and others would displace the system's in every child.
-    library = prefix / "lib" / "librdkafka.so.1"
-    loaded = run("ldd", library)
-    libraries.mkdir()
-    for path in [library, *map(Path, re.findall(r"=> (/.+) \(", loaded))]:
-        if path.resolve().is_relative_to(prefix.resolve()):
-            (libraries / path.name).symlink_to(path.resolve())
-
-
-if __name__ == "__main__":
-    print(for_every_program())
+    return folder() / "alone"

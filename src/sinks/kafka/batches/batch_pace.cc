@@ -86,10 +86,13 @@ MonoTime BatchPace::with_nearest_read(MonoTime wanted) const {
   return std::max(wanted, next_read) + kLiveSilence;
 }
 
+std::int64_t BatchPace::share(std::int64_t under_way) const {
+  return std::max<std::int64_t>(allowance_ / std::max<std::int64_t>(under_way, 1), 1);
+}
+
 std::int64_t BatchPace::batch_bytes(std::string_view topic, std::int64_t under_way) const {
-  const std::int64_t share = allowance_ / std::max<std::int64_t>(under_way, 1);
   const auto limit = topic_limits_.find(topic);
-  return limit == topic_limits_.end() ? share : std::min(share, limit->second.bytes);
+  return std::min(share(under_way), limit == topic_limits_.end() ? INT64_MAX : limit->second.bytes);
 }
 
 std::int64_t BatchPace::open_bytes_max() const { return kAllowancesInTimeout * allowance_; }

@@ -1,6 +1,6 @@
 // BatchPace decides when batches are sent and how large they may be.
 //
-// A request costs the broker nearly the same at any size, and librdkafka needs one per partition.
+// A request costs the broker nearly the same at any size, and so does a partition's batch in it.
 // So a low-rate (thin) stream is sent as it is read, a high-rate (dense) one once in a tick, and
 // a backlog when its batches are large. To stay within the request timeout, the batches in flight
 // share an allowance of bytes that follows the measured throughput
@@ -96,6 +96,8 @@ class BatchPace {
     return !next_tick_ || due(queued) < *next_tick_;
   }
 
+  /// The bytes that each of `under_way` requests may have. It is never 0.
+  std::int64_t share(std::int64_t under_way) const;
   /// The size limit of a batch when `under_way` batches are in flight. One record is always
   /// allowed.
   std::int64_t batch_bytes(std::string_view topic, std::int64_t under_way) const;

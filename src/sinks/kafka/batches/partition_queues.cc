@@ -32,7 +32,7 @@ constexpr std::int64_t kPartitionsInWindowMax = 128;
 constexpr std::int64_t kRequestFieldsBytes = 160;
 constexpr std::int64_t kCopyBytesMax = 1 << 20;
 /// The in-flight byte limit, which prevents request timeouts, is divided among at most this many
-/// batches per connection. Further batches wait inside librdkafka, where no request timeout runs.
+/// requests per connection. Further batches wait inside librdkafka, where no request timeout runs.
 constexpr std::int64_t kRequestsOfConnection = 6;
 
 std::int64_t property_bytes(const rd_kafka_conf_t* conf, const char* name) {
@@ -43,10 +43,12 @@ std::int64_t property_bytes(const rd_kafka_conf_t* conf, const char* name) {
 
 }  // namespace
 
-PartitionQueues::PartitionQueues(ProducerPool& pool, Partitioner partitioner, BatchPace pace)
+PartitionQueues::PartitionQueues(ProducerPool& pool, Partitioner partitioner, BatchPace pace,
+                                 std::optional<RequestMerging> merging)
     : pool_(pool),
       partitioner_(partitioner),
       pace_(std::move(pace)),
+      merging_(merging),
       transactional_(!get_property(rd_kafka_conf(pool.client(0)), "transactional.id").empty()) {
   const rd_kafka_conf_t* const conf = rd_kafka_conf(pool.client(0));
   record_bytes_max_ = get_number(conf, "message.max.bytes");
@@ -57,6 +59,7 @@ PartitionQueues::PartitionQueues(ProducerPool& pool, Partitioner partitioner, Ba
   open_max_.records = get_number(conf, "queue.buffering.max.messages");
   if (open_max_.records == 0) open_max_.records = INT64_MAX;
   open_max_.bytes = get_number(conf, "queue.buffering.max.kbytes") * 1024;
+  limit_merged_requests();
 }
 
 ErrorHandle PartitionQueues::check_size(const Record& record) const {
@@ -153,6 +156,8 @@ PartitionQueues::Route PartitionQueues::route(Partition& partition) {
 
 // Returns the producer to use if its connection can take a record immediately, else nullopt.
 std::optional<PartitionQueues::Route> PartitionQueues::free_route(Partition& partition) {
+  // The record would take a request of its own, just before the others of its tick.
+  if (merging_ && pace_.gathers()) return std::nullopt;
   const Broker& broker = broker_of(partition);
   if (!broker.waiting.empty()) return std::nullopt;
   const Route found = route(partition);
@@ -239,6 +244,7 @@ SinkPath PartitionQueues::path() const {
 ErrorHandle PartitionQueues::send_batches(MonoTime now) {
   pace_.turn(now);
   for (auto& [id, broker] : brokers_) broker.meter.drive(now, pace_.ticks());
+  limit_merged_requests();
   if (client_full_) return nullptr;
   if (now >= sweep_at_) sweep(now);
   if (!ready_.empty() && now >= pace_.due(queued_state())) {
@@ -255,7 +261,7 @@ ErrorHandle PartitionQueues::send_batches(MonoTime now) {
   if (waiting_ == 0) return nullptr;
   std::vector<Route> routes;
   for (auto& [id, broker] : brokers_) route_waiting(broker, routes, now);
-  ErrorHandle error = send_routed(routes, now);
+  ErrorHandle error = merging_ ? send_held(*merging_, routes) : send_routed(routes, now);
   for (const Route& unsent : routes) {
     if (unsent.partition->in_flight > 0) continue;
     vacate(*unsent.partition);
@@ -268,9 +274,10 @@ ErrorHandle PartitionQueues::send_batches(MonoTime now) {
 
 // Assigns a broker's waiting batches to connections. Batches beyond the connections' limits stay in
 // our queue, which is fair across partitions, unlike librdkafka's. If the broker has stopped
-// acknowledging, all are sent, so that healthy partitions do not queue behind stuck ones.
+// acknowledging, all are sent, so that healthy partitions do not queue behind stuck ones. Merged
+// requests have room for all.
 void PartitionQueues::route_waiting(Broker& broker, std::vector<Route>& routes, MonoTime now) {
-  const bool regardless = std::exchange(broker.silent, false) || transactional_;
+  const bool regardless = std::exchange(broker.silent, false) || transactional_ || merging_;
   broker.meter.note_load(broker.batches_total + std::ssize(broker.waiting));
   std::int64_t room = broker.meter.connection_batches();
   const bool gathered = pace_.gathers();
@@ -312,6 +319,28 @@ ErrorHandle PartitionQueues::send_routed(std::vector<Route>& routes, MonoTime no
   return error;
 }
 
+ErrorHandle PartitionQueues::send_held(const RequestMerging& merging,
+                                       const std::vector<Route>& routes) {
+  ErrorHandle error;
+  merging.hold(pool_.client(0));
+  for (auto each = routes.begin(); each != routes.end() && error == nullptr; ++each) {
+    error = send_batch(*each);
+  }
+  merging.release(pool_.client(0));
+  return error;
+}
+
+// A merged request gets the same share of the allowance as a batch that goes alone. Smaller batches
+// would not suffice, because each has at least one record, and there may be thousands.
+void PartitionQueues::limit_merged_requests() {
+  if (merging_) merging_->limit(pool_.client(0), pace_.share(requests_under_way_max()));
+}
+
+std::int64_t PartitionQueues::requests_under_way_max() const {
+  const std::size_t connections = pool_.numbers() * std::max<std::size_t>(brokers_.size(), 1);
+  return kRequestsOfConnection * static_cast<std::int64_t>(connections);
+}
+
 ErrorHandle PartitionQueues::send_batch(const Route& route) {
   Partition& partition = *route.partition;
   rd_kafka_t* const client = pool_.client(route.producer);
@@ -347,8 +376,7 @@ ErrorHandle PartitionQueues::send_batch(const Route& route) {
 // including its valid records.
 std::int64_t PartitionQueues::batch_bytes(const Partition& partition) const {
   const std::string_view topic = rd_kafka_topic_name(partition.topic);
-  const auto connections = static_cast<std::int64_t>(pool_.numbers() * brokers_.size());
-  const std::int64_t under_way = std::min(busy_partitions_, kRequestsOfConnection * connections);
+  const std::int64_t under_way = std::min(busy_partitions_, requests_under_way_max());
   return std::min({batch_max_.bytes - std::ssize(topic), partition.topic_batch_bytes,
                    pace_.batch_bytes(topic, under_way)});
 }

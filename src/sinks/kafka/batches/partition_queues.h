@@ -22,6 +22,7 @@
 #include "core/ports/sink.h"
 #include "sinks/kafka/batches/batch_pace.h"
 #include "sinks/kafka/batches/producer_pool.h"
+#include "sinks/kafka/batches/request_merging.h"
 #include "sinks/kafka/batches/request_meter.h"
 #include "sinks/kafka/client/handles.h"
 #include "sinks/kafka/client/stall_diagnosis.h"
@@ -33,7 +34,9 @@ namespace outrider {
 
 class PartitionQueues {
  public:
-  PartitionQueues(ProducerPool& pool, Partitioner partitioner, BatchPace pace);
+  /// With `merging`, the pool must be limited to its first producer.
+  PartitionQueues(ProducerPool& pool, Partitioner partitioner, BatchPace pace,
+                  std::optional<RequestMerging> merging);
 
   /// Sends or queues a record. If the record names a partition, that partition must exist. `topic`
   /// is the topic handle of the pool's first producer, and `opaque` comes back in the delivery
@@ -170,6 +173,9 @@ class PartitionQueues {
   std::chrono::microseconds round_trip() const;
   void route_waiting(Broker& broker, std::vector<Route>& routes, MonoTime now);
   ErrorHandle send_routed(std::vector<Route>& routes, MonoTime now);
+  ErrorHandle send_held(const RequestMerging& merging, const std::vector<Route>& routes);
+  void limit_merged_requests();
+  std::int64_t requests_under_way_max() const;
   ErrorHandle send_batch(const Route& route);
   std::int64_t batch_bytes(const Partition& partition) const;
   void note_if_full(const Partition& partition);
@@ -177,6 +183,7 @@ class PartitionQueues {
   ProducerPool& pool_;
   Partitioner partitioner_;
   BatchPace pace_;
+  const std::optional<RequestMerging> merging_;
   /// True for a transactional producer. Due batches then ignore the per-connection limits, because
   /// librdkafka cannot add a partition to the transaction until it has that partition's records.
   const bool transactional_;

@@ -127,6 +127,7 @@ constexpr Refusal kRefusals[] = {
     {"internal.termination.signal", "", "signals belong to the relay's loop"},
     {"enabled_events", "", "events belong to the relay's loop"},
     {"opaque", "", "it belongs to the relay"},
+    {"produce.request.max.partitions", "", "the relay merges requests wherever the library can"},
     {"default_topic_conf", "", "set topic properties by their own name"},
     {"msg_order_cmp", "", "any other order breaks the order per key"},
     {"ssl_engine_callback_data", "", "it belongs to the relay"},

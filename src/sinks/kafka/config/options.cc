@@ -54,7 +54,7 @@ const Option kKafkaOptions[] = {
      {.may_be_empty = true}},
     {PIPELINE_OPTION(kafka.producers_max),
      "Most producers that are started under load, each with its own connections. Exactly once uses "
-     "one.",
+     "one, and so does the librdkafka of the packages.",
      {.min = 1, .max = 64, .advanced = true}},
     {PIPELINE_OPTION(kafka.fatal_errors_max),
      "Producers that may fail within a minute before the relay backs off.",

@@ -1,0 +1,27 @@
+#include "sinks/kafka/batches/request_merging.h"
+
+#include <dlfcn.h>
+
+#include "sinks/kafka/client/client_conf.h"
+
+namespace outrider {
+
+RequestMerging::RequestMerging()
+    : hold_(reinterpret_cast<decltype(hold_)>(dlsym(RTLD_DEFAULT, "rd_kafka_produce_hold"))),
+      release_(
+          reinterpret_cast<decltype(release_)>(dlsym(RTLD_DEFAULT, "rd_kafka_produce_release"))),
+      limit_(
+          reinterpret_cast<decltype(limit_)>(dlsym(RTLD_DEFAULT, "rd_kafka_produce_merge_limit"))) {
+}
+
+std::optional<RequestMerging> RequestMerging::enable(rd_kafka_conf_t* conf) {
+  const RequestMerging found;
+  if (found.hold_ == nullptr || found.release_ == nullptr || found.limit_ == nullptr) {
+    return std::nullopt;
+  }
+  // In effect there is no such limit, since that on bytes is reached first.
+  if (!set_property(conf, "produce.request.max.partitions", "10000")) return std::nullopt;
+  return found;
+}
+
+}  // namespace outrider
