@@ -132,7 +132,7 @@ def relay(draw):
     draw.text(592, 226, "Outrider", "title", "middle")
     draw.text(592, 248, "the relay", "soft", "middle")
     draw.lines(510, 280, 21, "small", "reads the log through a", "replication slot, and sends",
-               "each committed outbox row")
+               "each committed row")
     draw.badge(592, 430, "at least once", 140)
 
     draw.arrow((374, 402), (494, 402))

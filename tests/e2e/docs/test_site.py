@@ -13,9 +13,9 @@ from support.markdown import anchors
 from support.paths import CHECKOUT
 
 LAPTOP_WIDTH = 1280
-# The theme's script wraps each table in an element that hides what does not fit.
+# Both a table and the element in which the theme's script wraps it hide what does not fit.
 CUT_TABLES = """[...document.querySelectorAll(".rst-content table")]
-  .filter(table => table.offsetWidth > table.parentElement.clientWidth + 1)
+  .filter(table => table.scrollWidth > table.parentElement.clientWidth + 1)
   .map(table => table.rows[0].innerText)"""
 IS_LAID_OUT = """document.readyState === "complete"
   && !document.querySelector(".rst-content :not(.wy-table-responsive) > table")"""
