@@ -75,15 +75,18 @@ def warm_up(rows, items):
     live = Live("warm-live", "warming up with a steady load", 5_000, 8, 1)
     drain = Drain("warm-drain", "warming up with a backlog", DataSet(min(rows, 150_000)))
     polled = TableDrain("warm-polled", "warming up with polling", min(rows, 100_000), POLLED)
-    # Only Debezium needs this step, unless a backlog will cross the network.
+    steady = _sustained(5_000, 8, _NEAR)
     far_drains = any(isinstance(one, Drain) and one.shape.production for one in scenarios)
     steps = (
         (True, Item(live, everybody, 1)),
         (drains, Item(drain, everybody, 1)),
+        # Only Debezium needs this step, unless a backlog will cross the network.
         (far_drains or (debeziums and distant),
          Item(dataclasses.replace(drain, shape=_NEAR), everybody if far_drains else debeziums, 1)),
         (POLLER in names or LOOP in names, Item(polled, (POLLER, LOOP), 1)),
-        (distant, Item(_sustained(5_000, 8, _NEAR), everybody, 2)))
+        (distant, Item(steady, everybody, 1)),
+        # Outrider's runs only warm the broker, which Debezium's second one does as well.
+        (distant, Item(steady, debeziums or everybody, 1)))
     return [item for needed, item in steps if needed]
 
 
@@ -228,4 +231,5 @@ def full(rows, seconds):
 
 
 PROFILES = {"quick": quick, "targets": targets, "figures": figures, "full": full}
-SIZES = {**dict.fromkeys(PROFILES, (400_000, 10)), "full": (1_000_000, 10)}
+SIZES = {"quick": (400_000, 10), "targets": (300_000, 10), "figures": (400_000, 10),
+         "full": (1_000_000, 10)}
