@@ -42,13 +42,13 @@ bench_part() {
 # the guard covers what ships. A binary that the user has named finds its own.
 share_shipped_librdkafka() {
   [[ -z ${OUTRIDER_BIN:-} || -z ${RELEASED_BIN:-} ]] || return 0
-  local folder
-  if ! folder=$(PYTHONPATH=tests "$PYTHON" -m support.downloads.shipped_librdkafka); then
-    say "the packages' librdkafka cannot be had, so the system's is measured"
+  if ! has_conda; then
+    say "the packages' librdkafka needs micromamba or conda, so the system's is measured"
     return 0
   fi
-  [[ -n ${OUTRIDER_BIN:-} ]] || export BENCH_LIBRARIES=$folder
-  [[ -n ${RELEASED_BIN:-} ]] || export BENCH_RELEASED_LIBRARIES=$folder
+  need_librdkafka
+  [[ -n ${OUTRIDER_BIN:-} ]] || export BENCH_LIBRARIES=$SHIPPED_LIBRDKAFKA/lib
+  [[ -n ${RELEASED_BIN:-} ]] || export BENCH_RELEASED_LIBRARIES=$SHIPPED_LIBRDKAFKA/lib
 }
 
 # bench [quick|targets|figures|full|list|report|docs] [OPTION…], and micro: the hot path's pieces alone.
