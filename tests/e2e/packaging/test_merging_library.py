@@ -41,6 +41,7 @@ def compiled(name, folder, directory, sanitizers):
     program = directory / name
     run(
         *("cc", "-g1", "-w", Path(__file__).with_name("librdkafka") / f"{name}.c", "-o", program),
+        "-ftrivial-auto-var-init=pattern",  # A variable that is read unset then causes a crash.
         *([f"-fsanitize={sanitizers}", "-fno-sanitize-recover=all"] if sanitizers else []),
         *(f"-I{path}" for path in (folder / "source/src", folder / "build/generated/dummy")),
         *("-idirafter", CONDA / "include", "-DHAVE_ATOMICS_32_ATOMIC", "-DHAVE_ATOMICS_64_ATOMIC"),
