@@ -97,7 +97,7 @@ def test_the_navigation_groups_the_guides_as_the_contents_do():
 
 @pytest.mark.parametrize("page", ["stored-formats.md", "dependencies.md"])
 def test_files_that_the_lists_of_the_internals_name_exist(page):
-    files = [str(path) for folder in ("src", "include", "sql", "tests")
+    files = [str(path) for folder in ("src", "include", "sql", "tests", "packaging")
              for path in Path(ROOT, folder).rglob("*.*")]
     named = {span for span in code_spans(read(f"docs/internals/{page}"))
              if span.endswith((".h", ".cc", ".sql", ".py"))} - {"rdkafka_mock.h"}
