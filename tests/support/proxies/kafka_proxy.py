@@ -10,6 +10,9 @@
 Broker addresses in responses are replaced by listeners of the proxy, so the client stays behind it
 while others reach the brokers directly. As with a real broker, a connection's requests are handled
 and answered in order. Plaintext on loopback only.
+
+The script sees a Produce of several partitions as one request for each, its parts. An error then
+hits only its own part. A drop hits all of them, and they all wait for the slowest.
 """
 
 import contextlib
@@ -48,32 +51,59 @@ PASS = Action()
 
 
 class Request:
-    """One request. The batch fields describe the first batch of a Produce, else they are None."""
+    """One request. The batch fields describe a Produce of one partition, else they are None."""
 
     topic = partition = None
     max_timestamp_ms = producer_id = producer_epoch = base_sequence = record_count = None
 
-    def __init__(self, frame, broker_port):
+    def __init__(self, frame, broker_port, whole=None):
         key, self.version, self.correlation_id = struct.unpack_from(">hhi", frame)
         self.api = kafka_wire.api_names()[key]
         self.frame = frame
         self.broker_port = broker_port
         self.answered = False  # Set just before the response leaves for the client.
-        if self.api == "Produce":
-            topic = self.body["TopicData"][0]
-            data = topic["PartitionData"][0]
-            self.topic, self.partition = topic.get("Name"), data["Index"]
-            (
-                self.max_timestamp_ms,
-                self.producer_id,
-                self.producer_epoch,
-                self.base_sequence,
-                self.record_count,
-            ) = _BATCH_HEADER.unpack_from(data["Records"])
+        self.whole = whole or self  # The request as the client has sent it.
+        self.parts = [self]
+        if self.api != "Produce":
+            return
+        topics = [
+            {**topic, "PartitionData": [data]}
+            for topic in self.body["TopicData"]
+            for data in topic["PartitionData"]
+        ]
+        if len(topics) > 1:
+            self.parts = [Request(self.frame_with([one]), broker_port, self) for one in topics]
+            return
+        (data,) = topics[0]["PartitionData"]
+        self.topic, self.partition = topics[0].get("Name"), data["Index"]
+        (
+            self.max_timestamp_ms,
+            self.producer_id,
+            self.producer_epoch,
+            self.base_sequence,
+            self.record_count,
+        ) = _BATCH_HEADER.unpack_from(data["Records"])
+
+    @property
+    def is_merged(self):
+        """Whether the client has sent several partitions in this request."""
+        return len(self.whole.parts) > 1
+
+    @property
+    def body(self):
+        return self._decoded[1]
+
+    def frame_with(self, topics):
+        """This Produce with other TopicData."""
+        header, body = self._decoded
+        body = {**body, "TopicData": topics}
+        return kafka_wire.encode(
+            self.api, self.version, "Request", self.correlation_id, body, header["ClientId"]
+        )
 
     @functools.cached_property
-    def body(self):
-        return kafka_wire.decode(self.api, self.version, "Request", self.frame)[1]
+    def _decoded(self):
+        return kafka_wire.decode(self.api, self.version, "Request", self.frame)
 
 
 class KafkaProxy:
@@ -81,9 +111,12 @@ class KafkaProxy:
 
     on_fault(request, action) is called once an action has reached a client that was still
     connected. Both run under one lock and must not block. close() raises what they raised.
+    `host` is how responses spell the proxy's address.
     """
 
-    def __init__(self, bootstrap_servers, script=None, on_fault=None):
+    def __init__(self, bootstrap_servers, script=None, on_fault=None, host=_HOST):
+        assert socket.inet_aton(host) == socket.inet_aton(_HOST)
+        self._host = host
         self.script = script
         self.on_fault = on_fault
         self._lock = threading.RLock()
@@ -163,15 +196,18 @@ class KafkaProxy:
         while not self._closed:
             request = Request(kafka_wire.receive_frame(link.client), broker_port)
             with self._lock:
-                action = (self.script and self.script(request)) or PASS
-            link.wait(action.delay)
-            if action.drop_request:
-                link.responses.put((request, action, None))
+                fates = {one: (self.script and self.script(one)) or PASS for one in request.parts}
+            link.wait_for_all(action.delay for action in fates.values())
+            if any(action.drop_request for action in fates.values()):
+                link.responses.put((fates, None))
                 return
             if request.api == "Produce" and request.body["Acks"] == 0:
                 kafka_wire.send_frame(link.broker, request.frame)
+            elif request.is_merged:
+                link.responses.put(self._merged_response(link, request, fates))
             else:
-                link.responses.put((request, *self._response(link, request, action)))
+                action, frame = self._response(link, request, fates[request])
+                link.responses.put(({request: action}, frame))
 
     def _response(self, link, request, action):
         """(the action as it was applied, the frame for the client)."""
@@ -193,6 +229,36 @@ class KafkaProxy:
             action.edit(body)
         return action, kafka_wire.encode(api, version, "Response", request.correlation_id, body)
 
+    def _merged_response(self, link, request, fates):
+        """({part: its action as it was applied}, the frame for the client)."""
+        api, version, body = request.api, request.version, {"Responses": []}
+        if passing := [part for part, action in fates.items() if not action.refuse]:
+            frame = request.frame
+            if len(passing) < len(fates):
+                topics = [part.body["TopicData"][0] for part in passing]
+                frame = request.frame_with(_grouped(topics, "PartitionData"))
+            kafka_wire.send_frame(link.broker, frame)
+            frame = kafka_wire.receive_frame(link.broker)
+            body = kafka_wire.decode(api, version, "Response", frame)[1]
+            is_changed = any(each.refuse or each.fail or each.edit for each in fates.values())
+            if not self._redirect(body) and not is_changed:
+                return fates, frame
+        answers = {
+            (topic["Name"], one["Index"]): {**topic, "PartitionResponses": [one]}
+            for topic in body["Responses"]
+            for one in topic["PartitionResponses"]
+        }
+        for part, action in fates.items():
+            place = part.topic, part.partition
+            if not action.refuse and has_error(answers[place]):
+                fates[part] = dataclasses.replace(action, fail=0)
+            elif code := action.refuse or action.fail:
+                (answers[place],) = error_response(api, part.body, code)["Responses"]
+        body["Responses"] = _grouped(answers.values(), "PartitionResponses")
+        for edit in dict.fromkeys(action.edit for action in fates.values() if action.edit):
+            edit(body)
+        return fates, kafka_wire.encode(api, version, "Response", request.correlation_id, body)
+
     def _redirect(self, body):
         """Point the body's broker addresses at the proxy; whether it has any."""
         nodes = [body]
@@ -200,22 +266,37 @@ class KafkaProxy:
             nodes += body.get(field, ())
         nodes = [node for node in nodes if node.get("Port", -1) > 0]
         for node in nodes:
-            node.update(Host=_HOST, Port=self.port_for(node["Port"]))
+            node.update(Host=self._host, Port=self.port_for(node["Port"]))
         return bool(nodes)
 
     def _respond(self, link):
         try:
-            for request, action, frame in iter(link.responses.get, None):
-                link.wait(action.hold)
-                if action != PASS and self.on_fault:
-                    with self._lock:
-                        self.on_fault(request, action)
-                if action.drop_request or action.drop_response:
+            for fates, frame in iter(link.responses.get, None):
+                link.wait_for_all(action.hold for action in fates.values())
+                drops = {
+                    part: action
+                    for part, action in fates.items()
+                    if action.drop_request or action.drop_response
+                }
+                for part, action in (drops or fates).items():
+                    if action != PASS and self.on_fault:
+                        with self._lock:
+                            self.on_fault(part, action)
+                if drops:
                     return
-                request.answered = True
+                for part in fates:
+                    part.answered = True
                 kafka_wire.send_frame(link.client, frame)
         finally:
             link.cut()
+
+
+def _grouped(topics, partitions):
+    """Joins the entries that name the same topic; `partitions` is the field that lists theirs."""
+    joined = {}
+    for topic in topics:
+        joined.setdefault(topic["Name"], {**topic, partitions: []})[partitions] += topic[partitions]
+    return list(joined.values())
 
 
 class _Link:
@@ -237,6 +318,13 @@ class _Link:
             self._cut.wait(until)
         if self._cut.is_set():
             raise ConnectionError("the connection was cut")
+
+    def wait_for_all(self, waits):
+        """They run side by side."""
+        waits = set(waits)
+        events = {until for until in waits if isinstance(until, threading.Event)}
+        for until in (max(waits - events, default=0), *events):
+            self.wait(until)
 
     def cut(self):
         self._cut.set()

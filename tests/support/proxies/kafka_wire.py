@@ -186,14 +186,14 @@ def decode(api, version, direction, frame):
     return tuple(layout.read(source) for layout in _layouts(api, version, direction))
 
 
-def encode(api, version, direction, correlation_id, body):
+def encode(api, version, direction, correlation_id, body, client_id="tests"):
     """A frame without its length prefix."""
     header_layout, body_layout = _layouts(api, version, direction)
     header = {
         "RequestApiKey": _definitions()[api + direction]["apiKey"],
         "RequestApiVersion": version,
         "CorrelationId": correlation_id,
-        "ClientId": "tests",
+        "ClientId": client_id,
     }
     return header_layout.write(header) + body_layout.write(body)
 
