@@ -6,7 +6,6 @@ clients, those for the position topic included. The broker's offsets show that t
 
 import collections
 import re
-import subprocess
 import threading
 import time
 
@@ -14,7 +13,7 @@ import pytest
 
 from support.proofs import say, stop_cleanly, wait_caught_up
 from support.proxies.kafka_proxy import Action, KafkaProxy
-from support.rigs.relay import Relay, binary, environment, pipeline
+from support.rigs.relay import Relay, library_versions, pipeline
 from support.rigs.rig import OUTBOX
 from support.servers.kafka_broker import KafkaBroker, shared_broker
 from support.servers.postgres_cluster import PostgresCluster
@@ -94,5 +93,4 @@ def _round(cluster, relay, path, count, title):
 
 
 def _caches_no_listing():
-    versions = subprocess.check_output([binary(), "--version"], env=environment(), text=True)
-    return re.search(r"librdkafka 2\.[3-9]\.", versions) is not None
+    return re.search(r"librdkafka 2\.[3-9]\.", library_versions()) is not None

@@ -76,6 +76,12 @@ def environment():
             if not name.startswith(("OUTRIDER_", "OTEL_"))}
 
 
+def library_versions(variables=None):
+    """What --version says of the libraries that a relay with these further variables loads."""
+    return subprocess.run([binary(), "--version"], env={**environment(), **(variables or {})},
+                          capture_output=True, text=True, check=True).stderr
+
+
 class Relay(OwnedProcess):
     """Owns the process and its files. start() may be called again after any end."""
 
