@@ -11,6 +11,7 @@ from support.cleanup import wait_until
 from support.proxies.kafka_errors import Error
 from support.proxies.kafka_proxy import Action, KafkaProxy
 from support.rigs.field_faults import letters
+from support.rigs.merging import stock_environment
 from support.rigs.rig import merged
 
 pytestmark = pytest.mark.idle_closing
@@ -21,11 +22,14 @@ SLOW = Action(delay=0.004)
 
 
 class Slow:
-    """A rig behind a proxy that takes some milliseconds for each batch of a connection."""
+    """A rig behind a proxy that takes some milliseconds for each request of a connection.
 
-    def __init__(self, rig, proxy, over):
+    Only a stock librdkafka has a pool of producers. With `pool=False` the run chooses the library.
+    """
+
+    def __init__(self, rig, proxy, over, pool=True):
         over = merged({"kafka": {"bootstrap_servers": proxy.bootstrap_servers}}, over)
-        self.rig = rig(partitions=PARTITIONS, over=over)
+        self.rig = rig(partitions=PARTITIONS, over=over, env=stock_environment() if pool else {})
         self.written = 0
         self.producers = []  # In the order of their first batch.
         self.overlaps = []
@@ -83,7 +87,7 @@ class Slow:
 def slow(rig, victim_kafka):
     with KafkaProxy(victim_kafka.bootstrap_servers) as proxy:
         made = []
-        yield lambda **over: made.append(Slow(rig, proxy, over)) or made[-1]
+        yield lambda pool=True, **over: made.append(Slow(rig, proxy, over, pool)) or made[-1]
         for one in made:
             one.rig.relay.stop()
 
@@ -180,7 +184,7 @@ def test_a_row_that_an_additional_producer_is_refused_becomes_a_dead_letter(slow
 
 
 def test_stuck_partitions_do_not_hold_up_the_others(slow):
-    s = slow(kafka={"producers_max": 1})
+    s = slow(pool=False, kafka={"producers_max": 1})
     sound = PARTITIONS - 1
     s.fate = lambda request: (
         None if request.partition == sound else Action(refuse=Error.NOT_ENOUGH_REPLICAS)
@@ -226,7 +230,7 @@ def test_producers_that_are_refused_are_named_and_the_first_goes_on(slow):
 
 @pytest.mark.parametrize("limit", ["auto", 6_000_000])
 def test_only_an_automatic_window_grows(slow, limit):
-    s = slow(limits={"in_flight_bytes_max": limit}, kafka={"producers_max": 1})
+    s = slow(pool=False, limits={"in_flight_bytes_max": limit}, kafka={"producers_max": 1})
     s.fate = lambda _request: Action(delay=0.02)
     s.write(3_000, filler=10_000)
     limits = set()
