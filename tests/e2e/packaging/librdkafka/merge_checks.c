@@ -297,8 +297,6 @@ static void all_brokers_down(void) {
   CHECK(error == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN);
 }
 
-static void unit_tests(void) { CHECK(rd_kafka_unittest() == 0); }
-
 int main(int argc, char** argv) {
   static const struct {
     const char* name;
@@ -306,7 +304,7 @@ int main(int argc, char** argv) {
   } checks[] = {{"hold", hold},       {"one-batch", one_batch},
                 {"limit", limit},     {"slow-round", slow_round},
                 {"faults", faults},   {"all-brokers-down", all_brokers_down},
-                {"purge", purge},     {"unit-tests", unit_tests}};
+                {"purge", purge}};
   size_t i = 0;
   CHECK(argc > 1);
   if (argc > 2) seed = (unsigned)atol(argv[2]);
