@@ -60,6 +60,7 @@ _PROPERTY = """\
 _DECLARATIONS = """\
 rd_kafka_buf_t *rd_kafka_produce_merge(rd_kafka_broker_t *rkb);
 rd_bool_t rd_kafka_broker_is_held(rd_kafka_broker_t *rkb);
+void rd_kafka_produce_throttled(rd_kafka_broker_t *rkb, int32_t throttle_ms);
 void rd_kafka_produce_settle_begin(rd_kafka_toppar_t *rktp);
 void rd_kafka_produce_settle_end(rd_kafka_broker_t *rkb,
                                  rd_kafka_toppar_t *rktp);
@@ -100,6 +101,7 @@ INSERTIONS = (
         "rdkafka_broker.h",
         "int rkb_max_inflight",
         "        rd_atomic32_t rkb_wake_after_hold;\n"
+        "        rd_ts_t rkb_muted_until;  /**< The end of the last throttling. */\n"
         "        rd_bool_t rkb_round_open; /**< Partitions may add a request. */\n\n",
     ),
     Insertion("rdkafka_broker.h", "int rd_kafka_send(", _DECLARATIONS),
@@ -158,6 +160,16 @@ INSERTIONS = (
         "rdkafka_request.c",
         "if (rd_kafka_is_idempotent(rk) && last_inflight)",
         "        rd_kafka_produce_settle_end(rkb, rktp);\n\n",
+    ),
+    Insertion(
+        "rdkafka_request.c",
+        "rd_kafka_op_throttle_time(rkb, rkb->rkb_rk->rk_rep",
+        "                rd_kafka_produce_throttled(rkb, Throttle_Time);\n",
+    ),
+    Insertion(
+        "rdkafka_broker.c",
+        "rkb->rkb_req_timeouts = 0;",
+        "        rkb->rkb_muted_until  = 0;\n",
     ),
     # A hold would otherwise wake the broker's thread in vain, once for each partition.
     Insertion(

@@ -376,15 +376,19 @@ static rd_kafka_buf_t *rd_kafka_envelope_request(rd_kafka_broker_t *rkb,
         rd_kafka_msgq_init(&rkbuf->rkbuf_batch.msgq);
         rkbuf->rkbuf_reqhdr.ApiVersion = any->rkbuf_reqhdr.ApiVersion;
         rkbuf->rkbuf_flags |= any->rkbuf_flags & RD_KAFKA_OP_F_NO_RESPONSE;
-        rkbuf->rkbuf_ts_enq     = any->rkbuf_ts_enq;
-        rkbuf->rkbuf_ts_timeout = any->rkbuf_ts_timeout;
-        rkbuf->rkbuf_cb         = rd_kafka_handle_envelope;
-        rkbuf->rkbuf_opaque     = env;
+        rkbuf->rkbuf_ts_enq      = any->rkbuf_ts_enq;
+        rkbuf->rkbuf_ts_timeout  = any->rkbuf_ts_timeout;
+        rkbuf->rkbuf_abs_timeout = any->rkbuf_abs_timeout;
+        rkbuf->rkbuf_rel_timeout = 0;
+        rkbuf->rkbuf_cb          = rd_kafka_handle_envelope;
+        rkbuf->rkbuf_opaque      = env;
         for (i = 0; i < env->cnt; i++) {
                 const rd_kafka_buf_t *request = env->parts[i].request;
                 rkbuf->rkbuf_features |= request->rkbuf_features;
                 rkbuf->rkbuf_ts_timeout =
                     RD_MIN(rkbuf->rkbuf_ts_timeout, request->rkbuf_ts_timeout);
+                rkbuf->rkbuf_abs_timeout = RD_MIN(rkbuf->rkbuf_abs_timeout,
+                                                  request->rkbuf_abs_timeout);
         }
 
         rd_kafka_buf_write_kstr(rkbuf, rkb->rkb_rk->rk_eos.transactional_id);
@@ -394,20 +398,33 @@ static rd_kafka_buf_t *rd_kafka_envelope_request(rd_kafka_broker_t *rkb,
         return rkbuf;
 }
 
-/**
- * @brief Restarts the timeouts of the ProduceRequests from \p next on.
- *
- * Without rounds they would not have been built yet. A round can take longer
- * than socket.timeout.ms to send, and a timeout in the queue would drop a
- * connection that works. The timeouts of the messages still hold.
- */
-static void rd_kafka_parts_restart_timeouts(rd_kafka_t *rk,
-                                            rd_kafka_buf_t *next) {
-        const rd_ts_t now = next ? rd_clock() : 0;
-
+/** @brief Lets the timeouts of the requests from \p next on run from \p from.
+ *         The timeouts of their messages still hold. */
+static void
+rd_kafka_restart_timeouts(rd_kafka_t *rk, rd_kafka_buf_t *next, rd_ts_t from) {
         for (; next; next = TAILQ_NEXT(next, rkbuf_link))
-                if (next->rkbuf_reqhdr.ApiKey == RD_KAFKAP_Produce)
-                        rd_kafka_buf_calc_timeout(rk, next, now);
+                rd_kafka_buf_calc_timeout(rk, next, from);
+}
+
+/**
+ * @brief Call it with the throttle time of a ProduceResponse.
+ *
+ * The broker reads nothing from the connection for that long (KIP-219). The
+ * last request in flight would otherwise wait for the sum of several such
+ * times, and time out although the broker keeps answering.
+ */
+void rd_kafka_produce_throttled(rd_kafka_broker_t *rkb, int32_t throttle_ms) {
+        rd_kafka_t *rk = rkb->rkb_rk;
+
+        if (throttle_ms <= 0 || !rd_kafka_merges(rk))
+                return;
+
+        rkb->rkb_muted_until = rd_clock() + (rd_ts_t)throttle_ms * 1000;
+        rd_kafka_restart_timeouts(rk,
+                                  TAILQ_FIRST(&rkb->rkb_waitresps.rkbq_bufs),
+                                  rkb->rkb_muted_until);
+        rd_kafka_restart_timeouts(rk, TAILQ_FIRST(&rkb->rkb_outbufs.rkbq_bufs),
+                                  rkb->rkb_muted_until);
 }
 
 /**
@@ -418,16 +435,18 @@ static void rd_kafka_parts_restart_timeouts(rd_kafka_t *rk,
  *          is unchanged.
  */
 rd_kafka_buf_t *rd_kafka_produce_merge(rd_kafka_broker_t *rkb) {
+        rd_kafka_t *rk           = rkb->rkb_rk;
         rd_kafka_bufq_t *outbufs = &rkb->rkb_outbufs;
         rd_kafka_buf_t *first    = TAILQ_FIRST(&outbufs->rkbq_bufs);
         rd_kafka_buf_t *envelope = NULL;
         rd_kafka_envelope_t *env;
+        rd_ts_t now;
         int cnt, i;
 
-        if (!rd_kafka_merges(rkb->rkb_rk))
+        if (!rd_kafka_merges(rk))
                 return NULL;
 
-        cnt = rd_kafka_parts_fitting(rkb->rkb_rk, first);
+        cnt = rd_kafka_parts_fitting(rk, first);
         if (cnt > 1 && (env = rd_kafka_envelope_collect(first, cnt))) {
                 first = envelope = rd_kafka_envelope_request(rkb, env);
                 TAILQ_INSERT_HEAD(&outbufs->rkbq_bufs, envelope, rkbuf_link);
@@ -436,8 +455,15 @@ rd_kafka_buf_t *rd_kafka_produce_merge(rd_kafka_broker_t *rkb) {
                         rd_kafka_bufq_deq(outbufs, env->parts[i].request);
         }
 
-        rd_kafka_parts_restart_timeouts(rkb->rkb_rk,
-                                        TAILQ_NEXT(first, rkbuf_link));
+        /* A round can take longer than socket.timeout.ms to send, and a
+         * timeout in the queue would drop a connection that works. Without
+         * rounds, what follows the head would not have been built yet. */
+        now = rd_clock();
+        if (now < rkb->rkb_muted_until)
+                rd_kafka_restart_timeouts(rk, first, rkb->rkb_muted_until);
+        else
+                rd_kafka_restart_timeouts(rk, TAILQ_NEXT(first, rkbuf_link),
+                                          now);
         return envelope;
 }
 

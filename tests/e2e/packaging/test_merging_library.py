@@ -118,8 +118,8 @@ def test_the_librarys_own_tests_that_need_no_cluster(folder, tmp_path):
     output("cmake", "--build", tmp_path, env=variables)
     shutil.copy(folder / "lib/librdkafka.so.1", tmp_path / "src")
     (tmp_path / "tests/fixtures").symlink_to(folder / "source/tests/fixtures")
-    # Test 0144 and a slow case of 0105 script the answers to several batches of one partition that
-    # are in flight together, which merging rules out.
+    # Test 0144, and a case of 0105 that -Q leaves out, script the answers to several batches of one
+    # partition that are in flight together. Merging rules that out.
     for partitions, skipped, options in ((1, "", []), (10_000, "0144", ["-Q"])):
         command = ["./test-runner", "-p8", "-l", *options]
         (tmp_path / "tests/test.conf").write_text(f"produce.request.max.partitions={partitions}\n")
