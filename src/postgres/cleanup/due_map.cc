@@ -277,6 +277,12 @@ void DueMap::found(const Step& step, const std::vector<Found>& ranges) {
     take_look(range_of(step.first), range_of(step.end), ranges);
     return;
   }
+  const auto known_rows = [this] {
+    std::int64_t rows = 0;
+    for (const Range& range : ranges_) rows += std::int64_t{range.rows} + range.unselected;
+    return rows;
+  };
+  const std::int64_t known_before = known_rows();
   range_pages_ = step.range_pages;
   ranges_.assign(range_of(round_.pages + range_pages_ - 1), Range{});
   for (const Found& one : ranges) {
@@ -285,6 +291,11 @@ void DueMap::found(const Step& step, const std::vector<Found>& ranges) {
       ranges_[index] = range_from(one);
     }
   }
+  // A reset of the statistics can swallow the count that is awaited. So the full scans also end
+  // once no scan has found a new row for a whole retention period.
+  const bool is_quiet = surveyed_ms_ && round_.now_ms - *surveyed_ms_ >= round_.retention_ms &&
+                        unexplained_ >= 0 && known_rows() <= known_before;
+  if (is_quiet) uncounted_ = false;
   surveyed_ms_ = round_.now_ms;
   deleted_at_survey_ = deleted_by_others_;
   seen_pages_ = round_.pages;

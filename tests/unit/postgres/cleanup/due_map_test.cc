@@ -246,6 +246,23 @@ TEST(DueMap, ReadsNothingOfAnIdleTableOnceTheServerHasCounted) {
   EXPECT_EQ(table.reads, 0);
 }
 
+// After a reset of the statistics, the count never comes.
+TEST(DueMap, ReadsNothingOfAnIdleTableThatTheServerNeverCounts) {
+  PagedModel table(2 * kMinuteMs, 8'192);
+  table.insert(20'000, kKeptForGood);
+  const std::int64_t counted = table.writes;
+  for (int round = 0; round < 10; ++round) {
+    table.insert(100 * kRowsInPage, table.now_ms);
+    table.writes = counted;
+    table.round();
+  }
+  for (int round = 0; round < 10; ++round) table.round();
+  EXPECT_EQ(table.overdue(), 0);
+  table.reads = 0;
+  for (int round = 0; round < 10; ++round) table.round();
+  EXPECT_EQ(table.reads, 0);
+}
+
 TEST(DueMap, WaitsForTheHorizonButNotForALock) {
   PagedModel table(kMinuteMs, 8'192);
   table.insert(2'000, 0);
@@ -290,7 +307,9 @@ TEST(DueMap, RemovesEveryRowInBoundedTimeWhateverHappened) {
     table.locked = table.horizon_is_held = false;
     for (int round = 0; round < 202; ++round) table.round();
     EXPECT_EQ(table.overdue(), 0) << "seed " << seed;
-    EXPECT_EQ(table.round(), 0) << "seed " << seed;
+    table.reads = 0;
+    for (int round = 0; round < 21; ++round) table.round();  // The longest retention.
+    EXPECT_EQ(table.reads, 0) << "seed " << seed;
   }
 }
 
