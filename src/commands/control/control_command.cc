@@ -27,25 +27,13 @@ namespace {
 
 constexpr int kWatchMs = 1'000;
 
-std::string file_flag_of(const LoadRequest& request) {
-  const char* option = request.translate ? "--debezium " : "-c ";
-  return request.path ? option + shell_word(*request.path) : "";
-}
-
-/// The relay's advice names its file and the pipeline, but never an override.
-GivenFlags further_flags_of(const LoadRequest& request, const CommandFlags& flags) {
-  return {"", false, "", {}, request.sets, flags.socket};
-}
-
-Result<RelayConnection> ask_or_explain(const std::string& path, const LoadRequest& request,
+Result<RelayConnection> ask_or_explain(const std::string& path, const AdvisedCommands& advice,
                                        const CommandFlags& flags,
                                        const ControlArguments& arguments) {
   Result<RelayConnection> line = RelayConnection::ask(path, flags.command, arguments);
   if (line || flags.command != "status") return line;
   if (const std::optional<JsonDom> note = read_exit_note(path)) {
-    const std::string text = AdvisedCommands(further_flags_of(request, flags))
-                                 .complete(exit_note_text(*note, file_flag_of(request)));
-    std::fputs(text.c_str(), flags.json ? stderr : stdout);
+    std::fputs(exit_note_text(*note, advice).c_str(), flags.json ? stderr : stdout);
     std::fflush(stdout);
     line.error().hint = "the relay has exited on an error, and was not started again";
   }
@@ -76,12 +64,13 @@ Result<> confirm_discard(const std::string& path, const CommandFlags& flags,
   }
 }
 
-Result<int> converse(const LoadRequest& request, const CommandFlags& flags) {
+Result<int> converse(const LoadRequest& request, const AdvisedCommands& advice,
+                     const CommandFlags& flags) {
   OUTRIDER_TRY(const ControlArguments arguments, control_arguments(flags));
   OUTRIDER_TRY(const std::string path, control_socket_path(request, flags));
   OUTRIDER_TRY(confirm_discard(path, flags, arguments));
-  OUTRIDER_TRY(RelayConnection line, ask_or_explain(path, request, flags, arguments));
-  ControlText text(flags, file_flag_of(request), further_flags_of(request, flags));
+  OUTRIDER_TRY(RelayConnection line, ask_or_explain(path, advice, flags, arguments));
+  ControlText text(flags, advice);
   // From its first line on, the relay tells its progress itself.
   std::optional<ShownWait> shown(std::in_place, "waiting for the relay");
   while (true) {
@@ -153,13 +142,13 @@ Result<> check_flags(const CommandFlags& flags) {
 
 /// Until interrupted. A relay that goes away after it has answered once is waited for: it may be
 /// on its way back.
-int watch(const LoadRequest& request, const CommandFlags& flags) {
+int watch(const LoadRequest& request, const AdvisedCommands& advice, const CommandFlags& flags) {
   const bool screen = isatty(STDOUT_FILENO) == 1 && !flags.json;
   bool answered = false;
   while (true) {
     // Home and clear: each answer takes the place of the one before.
     std::fputs(screen ? "\x1b[H\x1b[2J" : "", stdout);
-    const Result<int> code = converse(request, flags);
+    const Result<int> code = converse(request, advice, flags);
     if (!code && !answered) {
       return report_error(code.error());
     }
@@ -235,16 +224,20 @@ Result<ControlArguments> control_arguments(const CommandFlags& flags) {
   return arguments;
 }
 
-int control_command(const LoadRequest& request, const CommandFlags& flags) {
+int control_command(const LoadRequest& request, GivenFlags given, const CommandFlags& flags) {
   if (const Result<> checked = check_flags(flags); !checked) {
     (void)report_error(checked.error());
     return kExitUsage;
   }
+  given.socket = flags.socket;
+  const AdvisedCommands advice(std::move(given), flags.pipeline);
   if (flags.watch) {
-    return watch(request, flags);
+    return watch(request, advice, flags);
   }
-  const Result<int> code = converse(request, flags);
-  return code ? *code : report_error(code.error());
+  Result<int> code = converse(request, advice, flags);
+  if (code) return *code;
+  code.error().hint = advice.complete(code.error().hint);
+  return report_error(code.error());
 }
 
 }  // namespace outrider

@@ -12,11 +12,12 @@
 
 #include "commands/shared/flags/command_line.h"
 #include "commands/shared/relay/control_client.h"
+#include "service/pipeline/advised_commands.h"
 
 namespace outrider {
 
 /// Run the command; the exit code.
-int control_command(const LoadRequest& request, const CommandFlags& flags);
+int control_command(const LoadRequest& request, GivenFlags given, const CommandFlags& flags);
 
 /// What goes over the wire. Errors: a duration or a reason that is none.
 Result<ControlArguments> control_arguments(const CommandFlags& flags);

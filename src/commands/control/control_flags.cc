@@ -15,7 +15,7 @@ CLI::App* add_control(CLI::App& parent, CommandLine& line, CommandFlags& flags, 
   add_relay_flags(*added, line.flags, flags);
   added->callback([&line, &flags, request] {
     flags.command = request;
-    line.code = control_command(request_of(line.flags), flags);
+    line.code = control_command(request_of(line.flags), given_flags_of(line.flags), flags);
   });
   return added;
 }

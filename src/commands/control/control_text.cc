@@ -10,6 +10,7 @@
 
 #include "base/exit_code.h"
 #include "base/parse_number.h"
+#include "base/text.h"
 #include "base/utf8.h"
 #include "commands/control/gaps_text.h"
 #include "commands/control/reload_text.h"
@@ -128,16 +129,19 @@ std::string retry_text(const JsonDom& result) {
     if (hints.insert(hint).second) out += "    hint: " + hint + "\n";
   }
   if (refused != std::to_string(refusals.size())) {
-    out += "  outrider dead-letters list shows all of them\n";
+    out += "  \"outrider dead-letters list\" shows all of them\n";
   }
   if (result["skipped"].text() != "0") {
     out += letters_counted(result["skipped"]) +
            " not tried, because an earlier event with the same key failed\n";
   }
-  return out +
-         "If a setting is the cause, change it, run outrider reload, and retry.\n"
-         "Except with polling, a retry sends a stored copy. To send a corrected outbox row, run\n"
-         "outrider republish --id ID and discard its dead letter.\n";
+  const std::string id =
+      refused == "1" && !refusals.empty() ? shown_text(refusals.front()["event_id"].text()) : "ID";
+  return out + fmt::format(
+                   "If a setting is the cause, change it, run \"outrider reload\", and retry.\n"
+                   "Except with polling, a retry sends a stored copy. To send a corrected outbox "
+                   "row, run\n\"outrider republish --id={}\" and discard its dead letter.\n",
+                   shell_word(id));
 }
 
 std::string pause_text(const JsonDom& pipeline) {
@@ -147,10 +151,10 @@ std::string pause_text(const JsonDom& pipeline) {
            shown_text(pipeline["active_relay"].text());
   }
   return pipeline["paused_for_all"].is_true()
-             ? "is paused on all relays: new events wait in PostgreSQL until you run outrider "
-               "resume"
-             : "is paused: in this process only, until you run outrider resume; another relay may "
-               "still publish its events (pause --keep holds for all)";
+             ? "is paused on all relays: new events wait in PostgreSQL until you run \"outrider "
+               "resume\""
+             : "is paused: in this process only, until you run \"outrider resume\"; another relay "
+               "may still publish its events (pause --keep holds for all)";
 }
 
 std::string cancel_text(const JsonDom& result) {
@@ -208,8 +212,8 @@ std::string letter_text(const JsonDom& letter, bool full) {
   return out + "payload:\n" + bytes_text(letter["value"], full) + "\n";
 }
 
-ControlText::ControlText(const CommandFlags& flags, std::string file_flag, GivenFlags further)
-    : flags_(flags), file_flag_(std::move(file_flag)), further_(std::move(further)) {}
+ControlText::ControlText(const CommandFlags& flags, AdvisedCommands advice)
+    : flags_(flags), advice_(std::move(advice)) {}
 
 Result<std::optional<int>> ControlText::show(const std::string& line) {
   const auto members = JsonDom::parse(line).value_or(JsonDom()).members();
@@ -264,7 +268,7 @@ Result<> ControlText::progress(const JsonDom& tree) {
   return fail(ErrorKind::transient,
               fmt::format("no progress for {} s ({}): {}", limit.count(), counts, reason),
               continues ? "nothing is lost: the running relay finishes this retry when it can, and "
-                          "outrider dead-letters list shows what is left"
+                          "\"outrider dead-letters list\" shows what is left"
                         : "nothing is lost: run the command again when that is resolved, or wait "
                           "longer with --timeout",
               "COMMAND_TIMEOUT");
@@ -313,12 +317,12 @@ int ControlText::result(const JsonDom& tree) {
     return kExitOk;
   }
   if (flags_.command == "status") {
-    std::fputs(further_.complete(status_text(tree, file_flag_)).c_str(), stdout);
+    std::fputs(status_text(tree, advice_).c_str(), stdout);
     return kExitOk;
   }
   if (flags_.command.starts_with("gaps.")) {
     const auto text = flags_.command == "gaps.list" ? gap_list_text : accepted_gaps_text;
-    std::fputs(further_.complete(text(tree)).c_str(), stdout);
+    std::fputs(advice_.complete(text(tree)).c_str(), stdout);
     return kExitOk;
   }
   if (flags_.command == "skip") {
@@ -334,7 +338,7 @@ int ControlText::result(const JsonDom& tree) {
   }
   for (const JsonDom& pipeline : tree["pipelines"].elements()) {
     std::printf("pipeline %s %s\n", shown_text(pipeline["name"].text()).c_str(),
-                pause_text(pipeline).c_str());
+                advice_.complete(pause_text(pipeline)).c_str());
   }
   return kExitOk;
 }
@@ -448,7 +452,7 @@ int ControlText::letters_result(const JsonDom& tree) const {
           stderr);
     }
   } else {
-    std::fputs(retry_text(tree).c_str(), stdout);
+    std::fputs(advice_.complete(retry_text(tree)).c_str(), stdout);
   }
   return code;
 }

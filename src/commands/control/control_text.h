@@ -13,15 +13,13 @@
 #include "base/progress_line.h"
 #include "base/result.h"
 #include "commands/shared/relay/control_client.h"
-#include "commands/shared/terminal/advised_commands.h"
+#include "service/pipeline/advised_commands.h"
 
 namespace outrider {
 
 class ControlText {
  public:
-  /// `further` has the flags that the relay's advice cannot know.
-  explicit ControlText(const CommandFlags& flags, std::string file_flag = {},
-                       GivenFlags further = {});
+  explicit ControlText(const CommandFlags& flags, AdvisedCommands advice = AdvisedCommands());
 
   /// Show one line of the answer; after the last one the exit code. Error: what the relay said, or
   /// that the line makes no sense.
@@ -37,8 +35,7 @@ class ControlText {
   int letters_result(const JsonDom& tree) const;
 
   const CommandFlags flags_;
-  const std::string file_flag_;
-  const AdvisedCommands further_;
+  const AdvisedCommands advice_;
   bool head_shown_ = false;
   bool reason_shown_ = false;
   ProgressLine progress_;

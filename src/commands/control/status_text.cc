@@ -11,7 +11,6 @@
 #include "commands/control/reload_text.h"
 #include "commands/shared/relay/control_client.h"
 #include "commands/shared/terminal/shown_text.h"
-#include "core/model/remedy.h"
 #include "service/admin/health_words.h"
 
 namespace outrider {
@@ -213,7 +212,7 @@ std::string dead_letter_row(const JsonDom& letters, bool polled) {
   return status_row("dead letters", out) + waiting_row(letters);
 }
 
-std::string stuck_event_rows(const JsonDom& event, const std::string& flags) {
+std::string stuck_event_rows(const JsonDom& event) {
   if (!event.has("event_id")) return "";
   return status_row("stuck event",
                     fmt::format("{} (topic {}), {} in {} s; the last: {}", event["event_id"].text(),
@@ -221,7 +220,7 @@ std::string stuck_event_rows(const JsonDom& event, const std::string& flags) {
                                 event["seconds"].text(), event["message"].text())) +
          status_row(
              "  remedy",
-             "if the event itself is the cause, make it a dead letter with: outrider skip" + flags);
+             "if the event itself is the cause, make it a dead letter with \"outrider skip\"");
 }
 
 /// Shows what the error of a stop says beyond its cause and its remedy, which stand above. The
@@ -291,21 +290,20 @@ std::string gap_rows(const std::vector<JsonDom>& gaps, const std::string& shown_
     if (remedy != shown_remedy) out += status_row("  remedy", remedy);
   }
   if (gaps.size() <= kGapsShown) return out;
-  return out + status_row("gaps", fmt::format("{} in all; see outrider gaps list", gaps.size()));
+  return out + status_row("gaps", fmt::format("{} in all; see \"outrider gaps list\"", gaps.size()));
 }
 
-/// `flags` leads a command to this pipeline.
-std::string pipeline_rows(const JsonDom& pipeline, const std::string& flags) {
+std::string pipeline_rows(const JsonDom& pipeline) {
   return source_rows(pipeline) + backlog_rows(pipeline) + counter_rows(pipeline["counters"]) +
          dead_letter_row(pipeline["dead_letters"], pipeline["mode"].text() == "polling") +
-         trouble_rows(pipeline) + stuck_event_rows(pipeline["stuck_event"], flags) +
+         trouble_rows(pipeline) + stuck_event_rows(pipeline["stuck_event"]) +
          connection_rows(pipeline["connections"]) +
          gap_rows(pipeline["gaps"].elements(), pipeline["fault"]["remedy"].text()) +
          problem_rows(pipeline["table_problems"], "table problem", "table problems",
-                      " in all; see outrider doctor") +
+                      " in all; see \"outrider doctor\"") +
          cleanup_row(pipeline["cleanup"]) +
          problem_rows(pipeline["cleanup_blocked"], "clean-up", "clean-up",
-                      " causes in all; see outrider cleanup --dry-run") +
+                      " causes in all; see \"outrider cleanup --dry-run\"") +
          notice_rows(pipeline["recent_transactions"]);
 }
 
@@ -327,38 +325,24 @@ std::vector<JsonDom> by_urgency(const JsonDom& status) {
   return pipelines;
 }
 
-/// The relay completes only the commands about missing events.
-std::string file_flag_row(const JsonDom& pipeline, const std::string& file_flag) {
-  const std::string remedy = pipeline["fault"]["remedy"].text();
-  const auto count_in = [&remedy](std::string_view word) {
-    return (remedy.size() - replace_all(remedy, word, "").size()) / word.size();
-  };
-  std::size_t complete = 0;
-  completed_advice(remedy, [&complete](const std::string&) {
-    ++complete;
-    return std::string();
-  });
-  return count_in("outrider ") > complete ? status_row("add to commands", file_flag) : "";
-}
-
 }  // namespace
 
-std::string status_text(const JsonDom& status, const std::string& file_flag) {
+std::string status_text(const JsonDom& status, const AdvisedCommands& advice) {
   std::string out;
-  for (const JsonDom& pipeline : by_urgency(status)) {
-    const std::string flags = (file_flag.empty() ? "" : " " + file_flag) + " --pipeline " +
-                              shell_word(pipeline["name"].text());
-    out += summary_rows(pipeline) + file_flag_row(pipeline, file_flag) +
-           pipeline_rows(pipeline, flags);
+  const std::vector<JsonDom> pipelines = by_urgency(status);
+  for (const JsonDom& pipeline : pipelines) {
+    const AdvisedCommands own =
+        pipelines.size() > 1 ? advice.of_pipeline(shown_text(pipeline["name"].text())) : advice;
+    out += own.complete(summary_rows(pipeline) + pipeline_rows(pipeline));
   }
   out += fmt::format("outrider {}, process {}, up {} s\n", shown_text(status["version"].text()),
                      status["pid"].text(), status["uptime_s"].text());
   return out + config_file_text(status["config_file"]);
 }
 
-std::string exit_note_text(const JsonDom& note, const std::string& file_flag) {
-  return join(by_urgency(note), "", [&file_flag](const JsonDom& pipeline) {
-    return summary_rows(pipeline) + file_flag_row(pipeline, file_flag) + stop_detail_row(pipeline) +
+std::string exit_note_text(const JsonDom& note, const AdvisedCommands& advice) {
+  return join(by_urgency(note), "", [&advice](const JsonDom& pipeline) {
+    return advice.complete(summary_rows(pipeline)) + stop_detail_row(pipeline) +
            status_row("as of", "the relay's exit; if you have mended this since, start the relay");
   });
 }

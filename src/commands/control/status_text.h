@@ -7,15 +7,15 @@
 #include <string>
 
 #include "base/json.h"
+#include "service/pipeline/advised_commands.h"
 
 namespace outrider {
 
-/// Formats the status JSON for display. `file_flag`, such as "-c FILE", is shown beside each remedy
-/// whose command lacks it.
-std::string status_text(const JsonDom& status, const std::string& file_flag = {});
+/// Formats the status JSON for display. `advice` completes the commands that it names.
+std::string status_text(const JsonDom& status, const AdvisedCommands& advice = AdvisedCommands());
 
 /// Formats the report that a relay leaves when it exits with an error (daemon/exit_note.h).
 /// `outrider status` shows it in place of the live status.
-std::string exit_note_text(const JsonDom& note, const std::string& file_flag = {});
+std::string exit_note_text(const JsonDom& note, const AdvisedCommands& advice = AdvisedCommands());
 
 }  // namespace outrider

@@ -7,8 +7,8 @@
 
 #include "commands/doctor/doctor_reader.h"
 #include "commands/shared/flags/command_line.h"
-#include "commands/shared/terminal/advised_commands.h"
 #include "config/load.h"
+#include "service/pipeline/advised_commands.h"
 
 namespace outrider {
 

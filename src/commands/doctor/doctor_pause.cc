@@ -18,7 +18,7 @@ Outcome no_pause_is_stored(const DoctorInput& in) {
   }
   if (!*in.is_paused) return passed("the pipeline is not paused for all relays");
   return warned("the pipeline is paused for all relays: its events wait, and its slot retains WAL",
-                "run outrider resume on any of its running relays");
+                "run \"outrider resume\" on any of its running relays");
 }
 
 constexpr std::array kPauseRows = {

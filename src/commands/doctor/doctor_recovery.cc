@@ -50,7 +50,7 @@ Outcome letters_came_along(const DoctorInput& in) {
   return failed(fmt::format("{} dead letter(s) of this slot belong to a former server: they are "
                             "kept, but are not listed or retried, and their keys are not parked",
                             in.recovery.stranded_letters),
-                "unless this server is a clone, run outrider adopt --apply");
+                "unless this server is a clone, run \"outrider adopt --apply\"");
 }
 
 Result<> read_forecast(SqlSession& session, DoctorInput& in, const std::string& system_id) {

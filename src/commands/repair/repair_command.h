@@ -10,8 +10,8 @@
 
 #include "base/exit_code.h"
 #include "commands/shared/flags/command_line.h"
-#include "commands/shared/terminal/advised_commands.h"
 #include "config/load.h"
+#include "service/pipeline/advised_commands.h"
 
 namespace outrider {
 

@@ -12,7 +12,7 @@
 #include "base/exit_code.h"
 #include "commands/repair/batches.h"
 #include "commands/repair/repair_command.h"
-#include "commands/shared/terminal/advised_commands.h"
+#include "service/pipeline/advised_commands.h"
 
 namespace outrider {
 

@@ -8,7 +8,7 @@
 
 #include "base/json.h"
 #include "commands/repair/slot_holder.h"
-#include "commands/shared/terminal/advised_commands.h"
+#include "service/pipeline/advised_commands.h"
 
 namespace outrider {
 

@@ -32,8 +32,10 @@ bool is_open(const EventAnswer& answer) {
 
 class Trace {
  public:
-  Trace(const LoadRequest& request, const CommandFlags& control, const TraceFlags& flags)
+  Trace(const LoadRequest& request, GivenFlags given, const CommandFlags& control,
+        const TraceFlags& flags)
       : request_(request),
+        given_(std::move(given)),
         control_(control),
         flags_(flags),
         socket_(control_socket_path(request, control)) {}
@@ -59,7 +61,10 @@ class Trace {
       answers.push_back(std::move(filtered));
     }
     if (answers.empty()) answers.push_back(not_found());
-    for (EventAnswer& answer : answers) answer.command = next_command(answer);
+    for (EventAnswer& answer : answers) {
+      answer.command = next_command(answer);
+      answer.cause = advice_for(answer).complete(answer.cause);
+    }
     return answers;
   }
 
@@ -224,19 +229,16 @@ class Trace {
     } else {
       return {};
     }
-    if (request_.path) {
-      words.insert(words.end(), {request_.translate ? "--debezium" : "-c", *request_.path});
-    }
-    // In the suggested command, name the relay by --socket instead of repeating the user's --set
-    // flags, whose values may be secrets.
-    if (socket_ && (!control_.socket.empty() || !request_.sets.empty())) {
-      words.insert(words.end(), {"--socket", *socket_});
-    }
-    if (several_ || !control_.pipeline.empty()) words.push_back("--pipeline=" + answer.pipeline);
-    return "outrider " + join(words, " ", shell_word);
+    return advice_for(answer).line({"", std::move(words)});
+  }
+
+  AdvisedCommands advice_for(const EventAnswer& answer) const {
+    const bool is_named = several_ || !control_.pipeline.empty();
+    return AdvisedCommands(given_, is_named ? answer.pipeline : "");
   }
 
   const LoadRequest& request_;
+  const GivenFlags given_;
   const CommandFlags& control_;
   const TraceFlags& flags_;
   const Result<std::string> socket_;
@@ -251,14 +253,16 @@ class Trace {
 
 }  // namespace
 
-int run_trace(const LoadRequest& request, const CommandFlags& control, const TraceFlags& flags) {
+int run_trace(const LoadRequest& request, GivenFlags given, const CommandFlags& control,
+              const TraceFlags& flags) {
   if (flags.id.empty() && flags.key.empty()) {
     report_error({ErrorKind::configuration, "there is no event id or key to search for",
                   "give the value of the outbox row's id column, or that of its key with --key",
                   ""});
     return kExitUsage;
   }
-  Trace trace(request, control, flags);
+  given.socket = control.socket;
+  Trace trace(request, std::move(given), control, flags);
   const Result<Answers> answers = trace.run();
   if (!answers) {
     return answers.error().code == verify::kInterruptedCode ? int{kExitInterrupted}

@@ -11,6 +11,7 @@
 
 #include "commands/shared/flags/command_line.h"
 #include "commands/shared/relay/control_client.h"
+#include "service/pipeline/advised_commands.h"
 
 namespace outrider::trace {
 
@@ -23,7 +24,8 @@ struct TraceFlags {
 };
 
 /// Runs `outrider trace` and returns its exit code.
-int run_trace(const LoadRequest& request, const CommandFlags& control, const TraceFlags& flags);
+int run_trace(const LoadRequest& request, GivenFlags given, const CommandFlags& control,
+              const TraceFlags& flags);
 
 }  // namespace outrider::trace
 

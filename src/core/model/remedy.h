@@ -2,12 +2,10 @@
 //
 // No message chooses how rows are sent. `outrider repair` does that, since only it sees the slot,
 // the receipts and the sink together. A command stands in double quotes and without the flags that
-// lead to its pipeline, which whoever shows it adds by completed_advice(). Pure.
+// lead to its pipeline, which whoever shows it adds by AdvisedCommands. Pure.
 #pragma once
 
-#include <cstddef>
 #include <string>
-#include <string_view>
 #include <vector>
 
 namespace outrider {
@@ -33,25 +31,5 @@ struct Remedy {
 };
 
 inline RemedyStep repair_step() { return {"Send the missed rows", {"repair", "--apply"}}; }
-
-/// Adds flags to each quoted command of `text` that deals with missing events. `flags_of` gets the
-/// command's first word, and returns its flags, each after a blank.
-template <typename FlagsOf>
-std::string completed_advice(std::string text, FlagsOf flags_of) {
-  constexpr std::string_view kOpening = "\"outrider ";
-  for (std::size_t at = text.find(kOpening); at != text.npos; at = text.find(kOpening, at + 1)) {
-    const std::size_t words = at + kOpening.size();
-    at = text.find('"', words);
-    if (at == text.npos) break;
-    const std::string command = text.substr(words, text.find_first_of(" \"", words) - words);
-    if (command == "repair" || command == "gaps" || command == "adopt" ||
-        command == "forget-position") {
-      const std::string flags = flags_of(command);
-      text.insert(at, flags);
-      at += flags.size();
-    }
-  }
-  return text;
-}
 
 }  // namespace outrider

@@ -519,21 +519,21 @@ Result<StuckEvent> DeadLetterer::skip(std::string_view event_id) {
   std::optional<StuckEvent> stuck = stuck_event();
   if (!stuck) {
     return fail(ErrorKind::configuration, "no event is stuck at this relay, so none was skipped",
-                "see outrider status; of several relays, ask the active one");
+                "see \"outrider status\"; of several relays, ask the active one");
   }
   if (!event_id.empty() && event_id != stuck->id) {
     return fail(
         ErrorKind::configuration,
         "the event that is stuck is " + quote_escaping(stuck->id, '"') + ", so none was skipped",
-        "only the oldest failing event can be skipped; see outrider status");
+        "only the oldest failing event can be skipped; see \"outrider status\"");
   }
   if (ports_.letter_writer == nullptr && config_.topic.empty()) {
     return fail(ErrorKind::configuration, "this pipeline keeps no dead letters, so the event stays",
-                "set dead_letters.on_poison to dead_letter or park_key, and run outrider reload");
+                "set dead_letters.on_poison to dead_letter or park_key, and run \"outrider reload\"");
   }
   if (book_.policy.parks_keys() && book_.policy.parking_room() == 0) {
     return fail(ErrorKind::configuration, "no further key can be parked, so the event stays",
-                "raise dead_letters.parked_keys_max, and run outrider reload");
+                "raise dead_letters.parked_keys_max, and run \"outrider reload\"");
   }
   if (skip_ && tracker_.awaits(skip_->sequence)) {
     if (skips(stuck->sequence)) return std::move(*stuck);
@@ -541,7 +541,8 @@ Result<StuckEvent> DeadLetterer::skip(std::string_view event_id) {
   }
   skip_ = {stuck->sequence,
            {ErrorKind::poison, "skipped by an operator: " + stuck->error.message,
-            "once the cause is removed, run outrider dead-letters retry", stuck->error.code}};
+            "once the cause is removed, run \"outrider dead-letters retry --all\"",
+            stuck->error.code}};
   outlet_.end_wait();
   return std::move(*stuck);
 }

@@ -41,9 +41,9 @@ FailurePolicy::Decision FailurePolicy::to_dead_letters(std::string_view key, con
   }
   if (parks_keys() && !key.empty() && parking_room() == 0) {
     const char* way_out = can_release
-                              ? "release some (outrider dead-letters release KEY), or raise it "
-                                "and run outrider reload"
-                              : "raise it and run outrider reload; none can be released before "
+                              ? "release some (\"outrider dead-letters release KEY\"), or raise it "
+                                "and run \"outrider reload\""
+                              : "raise it and run \"outrider reload\"; none can be released before "
                                 "this row";
     return {
         Decision::Action::wait, now + kParkedPoll,
@@ -77,7 +77,7 @@ FailurePolicy::Decision FailurePolicy::rate_limited(const Error& error, MonoTime
           transient("rows become dead letters faster than dead_letters.burst and per_minute allow; "
                     "the last one: " +
                         error.message,
-                    "find what they have in common (outrider dead-letters list)", error.code)};
+                    "find what they have in common (\"outrider dead-letters list\")", error.code)};
 }
 
 FailurePolicy::DestinationFault& FailurePolicy::destination_failed(const Record& record,

@@ -285,7 +285,7 @@ void TableRotation::warn(const Table& table, const Error& what, NoteBudget& budg
   } else if (budget.left == 0) {
     note_({LogLevel::warn,
            "further warnings about outbox tables are left out for a minute",
-           {{"hint", "outrider doctor checks every table"}}});
+           {{"hint", "\"outrider doctor\" checks every table"}}});
   }
   budget.left = std::max(budget.left - 1, -1);
 }

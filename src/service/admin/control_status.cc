@@ -220,7 +220,7 @@ Result<> PipelineTarget::request_restart() {
 Error PipelineTarget::not_running() const {
   return {ErrorKind::transient,
           "pipeline \"" + name() + "\" is not running",
-          "see why with outrider status, and start it with outrider restart",
+          "see why with \"outrider status\", and start it with \"outrider restart\"",
           {}};
 }
 
@@ -246,7 +246,7 @@ Result<GapBook*> PipelineTarget::gaps() {
   OUTRIDER_TRY(require_active());
   return fail(ErrorKind::transient,
               "pipeline \"" + name() + "\" does not hold its slot, and so does not know its gaps",
-              "ask the relay that holds the slot, or run outrider doctor");
+              "ask the relay that holds the slot, or run \"outrider doctor\"");
 }
 
 Result<Relay*> PipelineTarget::running_relay() {

@@ -73,11 +73,10 @@ void judge_waiting_events(PipelineFault& fault, const FaultFacts& facts) {
 
 std::string how_to_start(const FaultFacts& facts) {
   if (facts.after_stop == FaultFacts::AfterStop::retries) {
-    return "wait for the relay to try again, or run outrider reload";
+    return "wait for the relay to try again, or run \"outrider reload\"";
   }
-  return facts.after_stop == FaultFacts::AfterStop::waits
-             ? "run outrider restart --pipeline " + shell_word(facts.pipeline)
-             : "start the relay again";
+  return facts.after_stop == FaultFacts::AfterStop::waits ? "run \"outrider restart\""
+                                                          : "start the relay again";
 }
 
 PipelineFault stop_fault(const Error& error, const FaultFacts& facts) {
@@ -130,8 +129,7 @@ PipelineFault waiting_fault(const FaultFacts& facts) {
     PipelineFault fault;
     fault.state = facts.stopping ? FaultState::stopping : FaultState::paused;
     fault.cause = facts.stopping ? "the pipeline was asked to stop" : "paused by an operator";
-    fault.remedy = facts.stopping ? "wait until it has stopped"
-                                  : "run outrider resume --pipeline " + shell_word(facts.pipeline);
+    fault.remedy = facts.stopping ? "wait until it has stopped" : "run \"outrider resume\"";
     return fault;
   }
   if (facts.broker && is_outage(*facts.broker)) return fault_from(*facts.broker);
@@ -171,10 +169,9 @@ PipelineFault letters_fault(const FaultFacts::DeadLetters& letters, const FaultF
     fault.events = EventSafety::safe;
     fault.safety = fmt::format("Such events are safe in the {} table",
                                facts.slot.empty() ? "outbox" : "dead-letter");
-    fault.remedy = fmt::format(
-        "see outrider dead-letters list --pipeline {0}, remove the cause (a changed file needs "
-        "outrider reload), then run outrider dead-letters retry --all --pipeline {0}",
-        shell_word(facts.pipeline));
+    fault.remedy =
+        "see \"outrider dead-letters list\", remove the cause (a changed file needs "
+        "\"outrider reload\"), then run \"outrider dead-letters retry --all\"";
   } else {
     fault.safety = fmt::format("Such events are kept in topic {} until its retention ends",
                                quote_escaping(letters.topic, '"'));
@@ -240,7 +237,9 @@ std::optional<PipelineFault> explain_fault(const FaultFacts& facts) {
     fault.safety += ". But the pipeline has " + facts.gaps->summary;
   }
   fault.since = facts.since;
-  if (fault.remedy.empty()) fault.remedy = "if this lasts, run outrider doctor and read the log";
+  if (fault.remedy.empty()) {
+    fault.remedy = "if this lasts, run \"outrider doctor\" and read the log";
+  }
   return fault;
 }
 

@@ -18,7 +18,7 @@ constexpr std::chrono::milliseconds kAcceptPollInterval{50};
 
 tl::unexpected<Error> bad_gap_argument(std::string what) {
   return fail(ErrorKind::configuration, std::move(what),
-              "outrider gaps list shows the open gaps; accept takes --number N or --all");
+              "\"outrider gaps list\" shows the open gaps; accept takes --number N or --all");
 }
 
 class AcceptGapsJob final : public LetterJob {
@@ -128,7 +128,7 @@ Result<std::unique_ptr<LetterJob>> accept_gaps(ControlServer& server, Log& log,
   if (target.health().failure) {
     return fail(ErrorKind::transient,
                 "pipeline \"" + target.name() + "\" has failed, and cannot store a checkpoint",
-                "remove the cause, run outrider restart, and accept the gap then");
+                "remove the cause, run \"outrider restart\", and accept the gap then");
   }
   for (const std::int64_t number : numbers) {
     if (book == nullptr || book->find(number) == nullptr) {

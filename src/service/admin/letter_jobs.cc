@@ -23,7 +23,7 @@ constexpr std::uint64_t kCountMax = 10'000;
 /// How long a retry waits for another one to end before it is refused.
 constexpr std::chrono::seconds kStartPatience{3};
 constexpr char kRetryRunningHint[] =
-    "try again when it has finished; outrider status shows whether it waits for the broker";
+    "try again when it has finished; \"outrider status\" shows whether it waits for the broker";
 
 /// {"text": …} or {"hex": …}, or null. A value that is cut has its whole `size` too.
 void append_bytes(JsonWriter& json, std::optional<std::string_view> bytes, std::size_t most) {
@@ -223,7 +223,7 @@ class BaseJob : public LetterJob {
   bool fails_without_slot(const std::string& done) {
     if (target_.tenure() == tenure_ && target_.require_active()) return false;
     fail_with(transient("another relay has taken the slot; " + done,
-                        "see outrider dead-letters list, and go on with the active relay"));
+                        "see \"outrider dead-letters list\", and go on with the active relay"));
     return true;
   }
 

@@ -23,13 +23,21 @@
 namespace outrider {
 namespace {
 
+/// It has no overrides, since the advice is logged and served over HTTP.
+GivenFlags file_flags(const LoadRequest& load) {
+  GivenFlags given;
+  if (!load.path) return given;
+  std::error_code failed;
+  const std::filesystem::path path = std::filesystem::absolute(*load.path, failed);
+  given.path = failed ? *load.path : path.string();
+  given.is_connector = static_cast<bool>(load.translate);
+  return given;
+}
+
 CommandAccess command_access(const Config& config, const LoadRequest& load) {
   CommandAccess access{config.control.socket, {}};
-  if (load.path) {
-    std::error_code failed;
-    const std::filesystem::path path = std::filesystem::absolute(*load.path, failed);
-    access.config_args = {load.translate ? "--debezium" : "-c",
-                          failed ? *load.path : path.string()};
+  if (const GivenFlags given = file_flags(load); load.path) {
+    access.config_args = {given.is_connector ? "--debezium" : "-c", given.path};
   }
   return access;
 }
@@ -68,8 +76,7 @@ Application::Application(const Config& config, const RunRequest& request, EventL
       pipelines_(loop_, log, clock, metrics_,
                  {config.on_pipeline_failure, request.dry_run, request.until,
                   [this](const std::string& name) { return file_.read_pipeline(name); },
-                  own_address(config.http), request.handler_queue,
-                  command_access(config, request.load).config_args}),
+                  own_address(config.http), request.handler_queue, file_flags(request.load)}),
       reloader_(file_, pipelines_, log, config),
       dry_run_(request.dry_run) {}
 

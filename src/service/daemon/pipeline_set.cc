@@ -63,7 +63,9 @@ Result<PipelineSet::Member*> PipelineSet::add(const PipelineConfig& config, bool
   if (spans_) start.emit_span = std::bind_front(&SpanExporter::add, spans_.get());
   OUTRIDER_TRY(auto first, Pipeline::create(loop_, log_, clock_, config,
                                             options_.dry_run ? stdout : nullptr, start));
-  first->observer().advise_with([this, name = config.name] { return advice_flags(name); });
+  first->observer().advise_with([this, name = config.name](std::string hint) {
+    return advice_for(name).complete(std::move(hint));
+  });
   Member& member =
       members_.emplace_back(config, std::move(first), options_.policy, is_in_service(),
                             [this](const std::string& name) { return load_for_restart(name); });
@@ -157,15 +159,14 @@ void PipelineSet::release(Member& member, Now now) {
   if (member.pipeline.failed() && !stopping_) log_failure(member.pipeline);
 }
 
-std::string PipelineSet::advice_flags(const std::string& name) const {
-  std::string flags;
-  for (const std::string& word : options_.config_args) flags += " " + shell_word(word);
-  return members_.size() > 1 ? flags + " --pipeline " + shell_word(name) : flags;
+AdvisedCommands PipelineSet::advice_for(const std::string& name) const {
+  return AdvisedCommands(options_.given, members_.size() > 1 ? name : "");
 }
 
 void PipelineSet::log_failure(const SupervisedPipeline& pipeline) {
   std::string hint = has_socket_
-                         ? "remove the cause, then: outrider restart --pipeline " + pipeline.name()
+                         ? "remove the cause, then: " +
+                               advice_for(pipeline.name()).line({"", {"restart"}})
                          : "remove the cause and restart the process; with "
                            "control.socket set, one pipeline can be restarted";
   if (is_in_service()) {

@@ -18,6 +18,7 @@
 #include "service/admin/http_routes.h"
 #include "service/daemon/run_end.h"
 #include "service/metrics/pipeline_metrics.h"
+#include "service/pipeline/advised_commands.h"
 #include "service/pipeline/supervised_pipeline.h"
 #include "service/spans/span_exporter.h"
 
@@ -49,7 +50,7 @@ class PipelineSet {
     PipelineTarget::ConfigLoader load;  ///< Rereads a pipeline's settings for `outrider restart`.
     std::string address;                ///< How operators reach this process.
     HandlerQueue* handler_queue = nullptr;      ///< Null unless the relay runs inside a service.
-    std::vector<std::string> config_args = {};  ///< As in CommandAccess.
+    GivenFlags given = {};                      ///< Leads an advised command to this relay.
   };
 
   PipelineSet(EventLoop& loop, Log& log, const Clock& clock, PipelineMetrics& metrics,
@@ -96,7 +97,7 @@ class PipelineSet {
 
  private:
   bool is_in_service() const { return options_.handler_queue != nullptr; }
-  std::string advice_flags(const std::string& name) const;
+  AdvisedCommands advice_for(const std::string& name) const;
   void log_failure(const SupervisedPipeline& pipeline);
   Result<PipelineConfig> load_for_restart(const std::string& name);
   void release(Member& member, Now now);

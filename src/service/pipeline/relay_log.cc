@@ -1,6 +1,5 @@
 #include "service/pipeline/relay_log.h"
 
-#include "core/model/remedy.h"
 #include "postgres/client/connection.h"
 
 namespace outrider {
@@ -18,11 +17,7 @@ void RelayLog::remember(std::string_view side, const Error& error) {
 
 void RelayLog::inherit(const RelayLog& earlier) {
   recent_ = earlier.recent_;
-  advice_flags_ = earlier.advice_flags_;
-}
-
-std::string RelayLog::advice(std::string hint) const {
-  return completed_advice(std::move(hint), [this](const std::string&) { return advice_flags_(); });
+  adviser_ = earlier.adviser_;
 }
 
 const char* RelayLog::name_of(ErrorSide side) const {

@@ -79,10 +79,10 @@ class RelayLog final : public RelayObserver {
   /// Takes over the recent troubles, and the flags for advice.
   void inherit(const RelayLog& earlier);
 
-  /// `flags` returns what leads a command to this pipeline, such as " -c FILE".
-  void advise_with(std::function<std::string()> flags) { advice_flags_ = std::move(flags); }
-  /// Returns the hint with those flags in its commands (core/model/remedy.h).
-  std::string advice(std::string hint) const;
+  /// `adviser` adds to the commands of a hint the flags that lead to this pipeline.
+  using Adviser = std::function<std::string(std::string)>;
+  void advise_with(Adviser adviser) { adviser_ = std::move(adviser); }
+  std::string advice(std::string hint) const { return adviser_(std::move(hint)); }
 
   /// True from the sight of a lost slot until the relay has judged that loss.
   bool has_unjudged_loss() const { return has_unjudged_loss_; }
@@ -108,7 +108,7 @@ class RelayLog final : public RelayObserver {
   bool wait_is_over_ = false;  ///< No row is held any more, and none was acknowledged since.
   bool has_unjudged_loss_ = false;
   RecentTroubles recent_;
-  std::function<std::string()> advice_flags_ = [] { return std::string(); };
+  Adviser adviser_ = [](std::string hint) { return hint; };
   std::function<std::int64_t(Lsn)> attempt_at_ = [](Lsn) { return 1; };
 };
 

@@ -92,7 +92,7 @@ Trouble RepublishLetters::trouble() const {
   if (knows_keys()) return handed_.empty() ? Trouble() : live_->trouble();
   if (witness_ != Witness::holder) return table_ ? table_->trouble() : Trouble();
   return transient("only the relay's stream can tell which keys are parked, and it does not run",
-                   "wait, or see outrider status");
+                   "wait, or see \"outrider status\"");
 }
 
 std::optional<MonoTime> RepublishLetters::deadline() const {

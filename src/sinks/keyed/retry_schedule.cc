@@ -174,7 +174,7 @@ Error RetrySchedule::explain(const Undelivered& undelivered) {
     error.cause = ErrorCause::other;
     error.hint =
         "later events were delivered, so look for this one in the receiver's log; "
-        "outrider skip makes it a dead letter";
+        "\"outrider skip\" makes it a dead letter";
   }
   return error;
 }

@@ -95,7 +95,7 @@ SendOutcome judge_webhook_reply(const HttpReply& reply, const WebhookAccess& acc
   SendOutcome outcome{0, Kind::failed, {answered(reply, "the webhook", access.origin)}};
   Rejection& error = outcome.error;
   const char* const advice = advice_for_endpoint(status);
-  error.hint = "see the receiver's log; outrider doctor --test-event shows an answer";
+  error.hint = "see the receiver's log; \"outrider doctor --test-event\" shows an answer";
   error.answer = start_of_answer(reply.body);
   const bool invalid = is_listed(config.dead_letter_statuses, status);
   if ((invalid && status == 413) || status == 431) error.reason = RejectReason::too_large;

@@ -184,7 +184,7 @@ def test_poison_row(init_rig):
         r,
         cause=f"1 event could not be published.*{EVENT}.*message.max.bytes",
         events="safe in the dead-letter table",
-        remedy="outrider reload.*outrider dead-letters retry --all --pipeline test",
+        remedy="outrider reload.*outrider dead-letters retry --all -c ",
     )
     r.wait_confirmed(PATIENCE_S)
     allow_large_records(r)

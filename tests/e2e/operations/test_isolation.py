@@ -62,7 +62,7 @@ def test_a_failed_pipeline_shows_and_restarts_with_its_mended_settings(pair):
     metrics = relay.metrics()
     assert metrics['outbox_pipeline_failed{pipeline="bad"}'] == 1
     assert metrics['outbox_pipeline_failed{pipeline="good"}'] == 0
-    assert "outrider restart --pipeline bad" in relay.log_text()
+    assert f"outrider restart -c '{relay.config_path}' --pipeline bad" in relay.log_text()
     wait_until(lambda: not bad.slot_state()["active"], 10, "the slot to be free for a standby")
 
     for words, told in (

@@ -162,7 +162,7 @@ def test_a_stuck_event_is_named_and_skipped_on_a_quiet_night(make_site, receiver
     site.write("a", "a")
     stuck = until(lambda: site.status()["stuck_event"], "the event to be named")
     assert (stuck["event_id"], stuck["code"]) == (site.id_of(1), code) and stuck["attempts"] > 1
-    advice = f"outrider skip -c '{site.relay.config_path}' --pipeline "
+    advice = f"\"outrider skip -c '{site.relay.config_path}'\""
     status = site.command("status")
     assert site.id_of(1) in status and advice in status, status
     traced = json.loads(site.relay.get("/trace?id=" + site.id_of(1))[1])

@@ -47,7 +47,7 @@ class WebhookSite:
         self._session = cluster.connect(self.name)
         file = Path(self.relay.directory, "written.yaml")
         sets = [*self._sink_sets(url), "route.replacement=${routedByValue}", *sets]
-        self._run(
+        self.run_alone(
             *("init", "--apply", "--dsn", cluster.dsn(self.name), "--write-config", file),
             *("--slot", self.name, "--role", self.name),
             *(f"--set=pipelines.0.{each}" for each in sets),
@@ -93,10 +93,10 @@ class WebhookSite:
 
     def command(self, *words, code=0):
         self.relay.write_config()
-        return self._run(*words, "-c", self.relay.config_path, code=code)
+        return self.run_alone(*words, "-c", self.relay.config_path, code=code)
 
     @staticmethod
-    def _run(*words, code=0):
+    def run_alone(*words, code=0):
         env = environment() | _SECRETS
         done = subprocess.run(
             [binary(), *words], capture_output=True, text=True, timeout=300, env=env

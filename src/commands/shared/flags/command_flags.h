@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "commands/shared/flags/connector_source.h"
-#include "commands/shared/terminal/advised_commands.h"
 #include "config/load.h"
+#include "service/pipeline/advised_commands.h"
 
 namespace CLI {
 class App;

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "commands/shared/losses/damage.h"
-#include "commands/shared/terminal/advised_commands.h"
+#include "service/pipeline/advised_commands.h"
 
 namespace outrider {
 

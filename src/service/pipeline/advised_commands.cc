@@ -1,12 +1,13 @@
-#include "commands/shared/terminal/advised_commands.h"
+#include "service/pipeline/advised_commands.h"
 
 #include <algorithm>
+#include <initializer_list>
+#include <string_view>
 #include <utility>
 
 #include "base/text.h"
 #include "config/layers.h"
 #include "config/secrets.h"
-#include "core/model/remedy.h"
 #include "postgres/client/conninfo.h"
 
 namespace outrider {
@@ -34,24 +35,16 @@ std::string AdvisedCommands::on_pipeline(Words words) const {
   return line_of(words);
 }
 
-// No secret is needed to find the relay's socket.
 std::string AdvisedCommands::to_relay(Words words) const {
-  add_file(words);
-  for (const std::string& set : given_.sets) {
-    if (advised_override(set) == set) words.insert(words.end(), {"--set", set});
-  }
-  add_socket(words);
+  add_relay(words);
   add_pipeline(words);
   return line_of(words);
 }
 
 std::string AdvisedCommands::repair(const Words& flags) const {
-  Words words = {"repair"};
-  words.insert(words.end(), flags.begin(), flags.end());
-  add_source(words);
-  add_socket(words);
-  add_pipeline(words);
-  return line_of(words);
+  RemedyStep step{"", {"repair"}};
+  step.command.insert(step.command.end(), flags.begin(), flags.end());
+  return line(step);
 }
 
 std::string AdvisedCommands::run_with(const std::string& setting) const {
@@ -70,13 +63,51 @@ std::string AdvisedCommands::drain() const {
   return line_of(words);
 }
 
-std::string AdvisedCommands::complete(std::string hint) const {
-  return completed_advice(std::move(hint), [this](const std::string& command) {
-    const std::string line = command == "repair" ? repair({})
-                             : command == "gaps" ? to_relay({command})
-                                                 : on_pipeline({command});
-    return line.substr(("outrider " + command).size());
-  });
+std::string AdvisedCommands::line(const RemedyStep& step) const {
+  Words words = step.command;
+  const Words flags = flags_for(words.front());
+  words.insert(words.end(), flags.begin(), flags.end());
+  return line_of(words);
+}
+
+std::string AdvisedCommands::complete(std::string text) const {
+  constexpr std::string_view kOpening = "\"outrider ";
+  for (std::size_t at = text.find(kOpening); at != text.npos; at = text.find(kOpening, at)) {
+    const std::size_t begin = at + kOpening.size();
+    at = text.find_first_of("\"\n", begin);
+    if (at == text.npos || text[at] != '"') continue;
+    const std::string command = text.substr(begin, at - begin);
+    const Words flags = flags_for(command.substr(0, command.find(' ')));
+    Words lacking;
+    for (std::size_t i = 0; i < flags.size(); i += 2) {
+      if (command.find(" " + flags[i] + " ") != command.npos) continue;
+      lacking.insert(lacking.end(), {flags[i], flags[i + 1]});
+    }
+    const std::string added = lacking.empty() ? "" : " " + text_of(lacking);
+    text.insert(at, added);
+    at += added.size() + 1;
+  }
+  return text;
+}
+
+/// Pairs of a flag and its value. A command that is not listed, such as `init` or `teardown`, is
+/// advised for another role or another file.
+AdvisedCommands::Words AdvisedCommands::flags_for(const std::string& command) const {
+  const auto is_one_of = [&command](std::initializer_list<std::string_view> names) {
+    return std::ranges::count(names, command) > 0;
+  };
+  Words flags;
+  if (is_one_of({"adopt", "cleanup", "doctor", "forget-position", "repair", "verify"})) {
+    add_source(flags);
+    if (command == "repair") add_socket(flags);
+  } else if (is_one_of({"dead-letters", "gaps", "reload", "republish", "restart", "resume", "skip",
+                        "status", "trace"})) {
+    add_relay(flags);
+  } else {
+    return flags;
+  }
+  if (command != "reload") add_pipeline(flags);
+  return flags;
 }
 
 void AdvisedCommands::add_file(Words& words) const {
@@ -95,6 +126,15 @@ void AdvisedCommands::add_source(Words& words) const {
   }
 }
 
+// No secret is needed to find the relay's socket.
+void AdvisedCommands::add_relay(Words& words) const {
+  add_file(words);
+  for (const std::string& set : given_.sets) {
+    if (advised_override(set) == set) words.insert(words.end(), {"--set", set});
+  }
+  add_socket(words);
+}
+
 void AdvisedCommands::add_socket(Words& words) const {
   if (!given_.socket.empty()) words.insert(words.end(), {"--socket", given_.socket});
 }
@@ -104,11 +144,15 @@ void AdvisedCommands::add_pipeline(Words& words) const {
 }
 
 std::string AdvisedCommands::line_of(const Words& words) const {
+  return "outrider " + text_of(words);
+}
+
+std::string AdvisedCommands::text_of(const Words& words) const {
   const auto is_masked = [&words](const std::string& set) {
     const std::string shown = advised_override(set);
     return shown != set && std::ranges::count(words, shown) > 0;
   };
-  std::string line = "outrider " + join(words, " ", shell_word);
+  std::string line = join(words, " ", shell_word);
   if (std::ranges::none_of(given_.sets, is_masked)) return line;
   return line + "  # write your secret in place of " + std::string(kMask);
 }

@@ -1,4 +1,4 @@
-// AdvisedCommands makes the command lines that one command advises next.
+// AdvisedCommands makes the command lines that a command or the relay advises.
 //
 // Each can be typed as it stands: it names the configuration, the overrides, the pipeline and the
 // socket as the running command got them, by the flags that the advised command has, and is quoted
@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "config/config.h"
+#include "core/model/remedy.h"
 
 namespace outrider {
 
@@ -28,8 +29,19 @@ class AdvisedCommands {
   using Words = std::vector<std::string>;
 
   AdvisedCommands(GivenFlags given, const Config& config, const PipelineConfig& pipeline);
-  /// For advice that needs no pipeline, or names it already.
-  explicit AdvisedCommands(GivenFlags given) : given_(std::move(given)) {}
+  /// An empty `pipeline` is not named.
+  explicit AdvisedCommands(GivenFlags given = {}, std::string pipeline = {})
+      : given_(std::move(given)), pipeline_(std::move(pipeline)) {}
+
+  AdvisedCommands of_pipeline(std::string name) const {
+    return AdvisedCommands(given_, std::move(name));
+  }
+
+  /// The step's command, with the flags that this command takes.
+  std::string line(const RemedyStep& step) const;
+  /// Does the same for each command that stands in double quotes, as in a hint. A flag that is there
+  /// is not repeated, so a command can add what the relay's advice lacks.
+  std::string complete(std::string text) const;
 
   // `words` are those after "outrider", such as {"gaps", "accept", "--number", "3"}.
 
@@ -43,15 +55,16 @@ class AdvisedCommands {
   std::string run_with(const std::string& setting) const;
   /// `run` until no event is left.
   std::string drain() const;
-  /// Returns a hint whose commands about missing events have their flags (core/model/remedy.h).
-  std::string complete(std::string hint) const;
 
  private:
+  Words flags_for(const std::string& command) const;
   void add_file(Words& words) const;
   void add_source(Words& words) const;
+  void add_relay(Words& words) const;
   void add_socket(Words& words) const;
   void add_pipeline(Words& words) const;
   std::string line_of(const Words& words) const;
+  std::string text_of(const Words& words) const;
 
   GivenFlags given_;
   std::string pipeline_;  ///< Empty if it is the only one.
