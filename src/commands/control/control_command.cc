@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "commands/control/control_text.h"
 #include "commands/control/status_text.h"
+#include "commands/control/status_without_relay.h"
 #include "commands/shared/database/admin_session.h"
 #include "commands/shared/relay/relay_connection.h"
 #include "commands/shared/terminal/report_error.h"
@@ -27,16 +28,22 @@ namespace {
 
 constexpr int kWatchMs = 1'000;
 
-Result<RelayConnection> ask_or_explain(const std::string& path, const AdvisedCommands& advice,
-                                       const CommandFlags& flags,
+/// If no relay answers `status`, its last words or else the records tell how things stand.
+Result<RelayConnection> ask_or_explain(const LoadRequest& request, const Result<std::string>& path,
+                                       const AdvisedCommands& advice, const CommandFlags& flags,
                                        const ControlArguments& arguments) {
-  Result<RelayConnection> line = RelayConnection::ask(path, flags.command, arguments);
+  Result<RelayConnection> line =
+      path ? RelayConnection::ask(*path, flags.command, arguments) : fail(path.error());
   if (line || flags.command != "status") return line;
-  if (const std::optional<JsonDom> note = read_exit_note(path)) {
-    std::fputs(exit_note_text(*note, advice).c_str(), flags.json ? stderr : stdout);
-    std::fflush(stdout);
+  std::string text;
+  if (const std::optional<JsonDom> note = path ? read_exit_note(*path) : std::nullopt) {
+    text = exit_note_text(*note, advice);
     line.error().hint = "the relay has exited on an error, and was not started again";
+  } else if (line.error().kind == ErrorKind::fatal && !flags.watch) {
+    text = status_without_relay(request, flags.pipeline, advice);
   }
+  std::fputs(text.c_str(), flags.json ? stderr : stdout);
+  std::fflush(stdout);
   return line;
 }
 
@@ -67,9 +74,9 @@ Result<> confirm_discard(const std::string& path, const CommandFlags& flags,
 Result<int> converse(const LoadRequest& request, const AdvisedCommands& advice,
                      const CommandFlags& flags) {
   OUTRIDER_TRY(const ControlArguments arguments, control_arguments(flags));
-  OUTRIDER_TRY(const std::string path, control_socket_path(request, flags));
-  OUTRIDER_TRY(confirm_discard(path, flags, arguments));
-  OUTRIDER_TRY(RelayConnection line, ask_or_explain(path, advice, flags, arguments));
+  const Result<std::string> path = control_socket_path(request, flags);
+  if (path) OUTRIDER_TRY(confirm_discard(*path, flags, arguments));
+  OUTRIDER_TRY(RelayConnection line, ask_or_explain(request, path, advice, flags, arguments));
   ControlText text(flags, advice);
   // From its first line on, the relay tells its progress itself.
   std::optional<ShownWait> shown(std::in_place, "waiting for the relay");

@@ -19,11 +19,6 @@ namespace {
 constexpr std::size_t kTroubleBytesShown = 160;
 constexpr std::size_t kGapsShown = 5;
 
-/// Formats one labelled row, or returns an empty text if `value` is empty.
-std::string status_row(std::string_view label, const std::string& value) {
-  return value.empty() ? "" : fmt::format("  {:<18}  {}\n", label, shown_text(value));
-}
-
 std::string with_noun(const JsonDom& number, std::string_view noun) {
   return fmt::format("{} {}{}", number.text(), noun, number.text() == "1" ? "" : "s");
 }
@@ -326,6 +321,10 @@ std::vector<JsonDom> by_urgency(const JsonDom& status) {
 }
 
 }  // namespace
+
+std::string status_row(std::string_view label, const std::string& value) {
+  return value.empty() ? "" : fmt::format("  {:<18}  {}\n", label, shown_text(value));
+}
 
 std::string status_text(const JsonDom& status, const AdvisedCommands& advice) {
   std::string out;

@@ -5,11 +5,15 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 
 #include "base/json.h"
 #include "service/pipeline/advised_commands.h"
 
 namespace outrider {
+
+/// Formats one labelled row, or returns an empty text if `value` is empty.
+std::string status_row(std::string_view label, const std::string& value);
 
 /// Formats the status JSON for display. `advice` completes the commands that it names.
 std::string status_text(const JsonDom& status, const AdvisedCommands& advice = AdvisedCommands());

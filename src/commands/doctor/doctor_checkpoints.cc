@@ -22,6 +22,16 @@ Result<std::optional<StoredPosition>> ask_checkpoint_table(const DoctorInput& in
   return place->read(in.identity);
 }
 
+bool notes_lost_slot(const DoctorInput& in, const std::optional<StoredPosition>& stored) {
+  return in.recovery.notes_lost_slot ||
+         (stored && LostSlot::of(*stored).note != LostSlot::Note::none);
+}
+
+bool is_loss_recorded(const DoctorInput& in) {
+  return notes_lost_slot(in, *in.checkpoint) ||
+         CheckpointContents::of(*in.checkpoint).recovery.gap_from.is_valid();
+}
+
 /// A running relay cannot cause a fault here, because it never confirms past its checkpoint and
 /// doctor read the slot first.
 Result<SlotVerdict> judge_start(const DoctorInput& in, std::optional<StoredPosition> stored) {
@@ -42,9 +52,7 @@ Result<SlotVerdict> judge_start(const DoctorInput& in, std::optional<StoredPosit
   } else if (in.trial.finding == SlotTrial::Finding::cuts_transactions && fork.is_valid()) {
     start.cut_at = start.slot_confirmed_lsn;
   }
-  const bool replaces_lost =
-      in.recovery.notes_lost_slot || (stored && LostSlot::of(*stored).note != LostSlot::Note::none);
-  return judge_slot(in.identity, start, stored, policy, fork, replaces_lost);
+  return judge_slot(in.identity, start, stored, policy, fork, notes_lost_slot(in, stored));
 }
 
 /// What a starting relay will know, if it is one that recovers.
@@ -73,6 +81,9 @@ Outcome judge_lost_slot(const DoctorInput& in, const RecoveryRule::Facts& facts,
                           in.pipeline.delivery.guarantee == Delivery::exactly_once);
   const std::string obstacle = rule.foreseen_obstacle(facts);
   if (!obstacle.empty()) return failed(unrecovered(loss, obstacle));
+  // Somebody has noticed this loss, and has left before its rows were sent.
+  const bool is_read = in.server.slot && in.server.slot->active;
+  if (!is_read && is_loss_recorded(in)) return failed(loss);
   return warned(
       loss.message,
       std::string("the relay sends those rows by itself; if it has stopped, ") + kRepairAdvice);

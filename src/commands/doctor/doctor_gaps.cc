@@ -35,7 +35,9 @@ Outcome check_open_gaps(const DoctorInput& in) {
   const std::optional<StoredPosition> stored = in.checkpoint.value_or(std::nullopt);
   if (!stored) return skipped("not checked: no checkpoint was read");
   gaps = CheckpointContents::of(stored).gaps;
-  return gaps.empty() ? passed("no gap is open") : gaps_outcome(gaps);
+  if (!gaps.empty()) return gaps_outcome(gaps);
+  return tells_of_incident(in) ? skipped("the slot itself has a gap (check 69)")
+                               : passed("no gap is open");
 }
 
 constexpr std::array kGapRows = {CheckRow{110, "Gaps", "open gaps", check_open_gaps}};

@@ -10,6 +10,7 @@
 
 #include "base/text.h"
 #include "base/timestamp_text.h"
+#include "commands/shared/losses/recorded_losses.h"
 #include "commands/verify/receipt_check.h"
 #include "commands/verify/relay_state.h"
 #include "commands/verify/verdict.h"
@@ -70,6 +71,7 @@ class StoredSearch {
       return fail(scanned_.unchecked.front().why);
     }
     for (EventAnswer& answer : answers) explain(answer);
+    add_losses(answers);
     return answers;
   }
 
@@ -351,6 +353,35 @@ class StoredSearch {
       }
     } else if (fate != Fate::dead_letter) {
       answer.cause = kafka_error_;
+    }
+  }
+
+  /// Whether the slot's position is all that speaks for the event, or no relay can tell its cause.
+  bool may_lie_in_gap(const EventAnswer& answer) const {
+    const Fate fate = fate_of(answer.facts);
+    if (fate == Fate::passed) return true;
+    return relay_ == nullptr && (fate == Fate::no_slot || fate == Fate::unconfirmed ||
+                                 fate == Fate::backlog || fate == Fate::absent ||
+                                 fate == Fate::missed);
+  }
+
+  void add_losses(std::vector<EventAnswer>& answers) const {
+    std::optional<Result<RecordedLosses>> found;
+    for (EventAnswer& answer : answers) {
+      if (!may_lie_in_gap(answer)) continue;
+      if (!found) found = read_recorded_losses(config_);
+      if (!*found) {
+        answer.cause = "the gaps could not be read: " + describe(found->error());
+        continue;
+      }
+      const std::vector<RecordedLoss>& losses = (*found)->losses;
+      const auto loss = std::ranges::find_if(losses, [&answer](const RecordedLoss& each) {
+        return each.table.empty() || each.table == answer.table;
+      });
+      if (loss == losses.end()) continue;
+      answer.facts.has_gap = true;
+      answer.judge(config_);
+      answer.cause = loss->message + ". To do: " + loss->remedy;
     }
   }
 

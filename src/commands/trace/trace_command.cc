@@ -222,7 +222,7 @@ class Trace {
     std::vector<std::string> words;
     if (answer.state == event_state::kDeadLetter && answer.number) {
       words = {"dead-letters", "retry", "--number", std::to_string(*answer.number)};
-    } else if (answer.reason == "missing") {
+    } else if (answer.reason == "missing" && !answer.facts.has_gap) {
       words = {"republish", "--id=" + answer.id, "--table", answer.table};
     } else if (!answer.behind.empty()) {
       words = {"trace", "--id=" + answer.behind};

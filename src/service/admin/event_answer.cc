@@ -49,6 +49,7 @@ void fill_in(EventAnswer& answer, const EventAnswer& lesser) {
     if (answer.facts.*fact == Fact()) answer.facts.*fact = lesser.facts.*fact;
   };
   fill(&EventFacts::is_filtered);
+  fill(&EventFacts::has_gap);
   fill(&EventFacts::progress);
   fill(&EventFacts::receipt);
   fill(&EventFacts::letter);

@@ -70,7 +70,8 @@ Fate passed_fate(const Facts& facts) {
       break;
   }
   if (facts.progress == Facts::Progress::no_slot) return Fate::no_slot;
-  return facts.record == Facts::Record::absent ? Fate::absent : Fate::passed;
+  if (facts.record == Facts::Record::absent) return Fate::absent;
+  return facts.has_gap ? Fate::in_gap : Fate::passed;
 }
 
 }  // namespace

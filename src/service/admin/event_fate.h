@@ -64,6 +64,7 @@ struct EventFacts {
   };
 
   bool is_filtered = false;  ///< By the present filter.
+  bool has_gap = false;      ///< A lost slot or an open gap concerns the event's table.
   Progress progress = Progress::unknown;
   Receipt receipt = Receipt::unread;
   Letter letter = Letter::unread;
@@ -104,6 +105,7 @@ enum class Fate : std::uint8_t {
   letter_gone,
   letter_unread,
   unconfirmed,
+  in_gap,
   passed,
   no_slot,
   absent,

@@ -11,6 +11,7 @@
 
 #include "base/parse_number.h"
 #include "core/relay/recent_events.h"
+#include "postgres/gaps/gap_diagnosis.h"
 #include "service/admin/empty_arguments.h"
 #include "service/admin/letter_jobs.h"
 #include "service/admin/status_fault.h"
@@ -156,6 +157,14 @@ std::string_view oldest_unsettled_id(const Pipeline& pipeline) {
   return pipeline.journal()->oldest_unsettled().value_or(RecentEvent()).id;
 }
 
+const Gap* gap_of_table(const Pipeline& pipeline, const std::string& table) {
+  const GapBook* const book = pipeline.shown_gaps();
+  if (book == nullptr) return nullptr;
+  const auto found = std::ranges::find_if(
+      book->gaps(), [&table](const Gap& gap) { return gap.table.empty() || gap.table == table; });
+  return found == book->gaps().end() ? nullptr : &*found;
+}
+
 }  // namespace
 
 FoundEvents recent_events(const SupervisedPipeline& supervised, const std::string& id,
@@ -207,11 +216,15 @@ void judge_events(const SupervisedPipeline& supervised, std::vector<EventAnswer>
     const KafkaProducerSink* const kafka = pipeline.kafka();
     const Trouble of_topic = kafka != nullptr ? kafka->topic_trouble(event.topic) : Trouble();
     event.facts.topic_fails = of_topic.has_value();
+    const Gap* const gap = gap_of_table(pipeline, event.table);
+    event.facts.has_gap = gap != nullptr;
     event.pipeline = pipeline.name();
     event.judge(pipeline.config());
     const Fate fate = fate_of(event.facts);
     if (fate == Fate::topic_fails) {
       event.cause = describe(*of_topic);
+    } else if (fate == Fate::in_gap) {
+      event.cause = gap_message(*gap) + ". To do: " + pipeline.observer().advice(gap_remedy(*gap).text);
     } else if (is_under_way(fate) || fate == Fate::backlog || fate == Fate::unconfirmed) {
       event.cause = stuck && stuck->id == event.id ? describe(stuck->error) : cause;
       if (event.state == event_state::kWaiting && front != event.id) event.behind = front;

@@ -87,6 +87,10 @@ constexpr std::pair<Fate, FateWords> kFateWords[] = {
      {kUnknown, "unconfirmed", "table",
       "It is safe in PostgreSQL. The relay has not confirmed its row yet, and may or may not have "
       "sent it."}},
+    {Fate::in_gap,
+     {kUnknown, "gap", "table",
+      "It may be missing: the pipeline has a gap, and nothing shows that this event was "
+      "acknowledged. Its row is safe in the outbox table."}},
     {Fate::passed,
      {kUnknown, "passed", "table",
       "The relay has passed its row, and nothing shows whether it was acknowledged. Usually it "

@@ -181,7 +181,7 @@ const TableReceipts* Damage::receipts_of(const std::string& table) const {
 }
 
 Result<Damage> examine_damage(SqlSession& session, const PipelineConfig& given,
-                              const std::optional<StoredPosition>& checkpoint) {
+                              const std::optional<StoredPosition>& checkpoint, SlotUse use) {
   const PipelineConfig pipeline = with_native_columns(given);
   OUTRIDER_TRY(ServerFacts server, read_server(session, "outrider_repair", pipeline.source.slot));
   const std::string system_id = system_identifier_of(session);
@@ -200,8 +200,10 @@ Result<Damage> examine_damage(SqlSession& session, const PipelineConfig& given,
       checkpoint && !system_id.empty() && checkpoint->identity.system_id != system_id;
   damage.receipts_defect = "a standby server has no receipts";
   if (!server.in_recovery) OUTRIDER_TRY(examine_receipts(session, pipeline, system_id, damage));
-  OUTRIDER_TRY(damage.skips_commits,
-               skips_commits(session, server, pipeline.source.slot, checkpoint));
+  if (use == SlotUse::trial) {
+    OUTRIDER_TRY(damage.skips_commits,
+                 skips_commits(session, server, pipeline.source.slot, checkpoint));
+  }
   diagnose_slot(pipeline.source.slot, server.slot, damage);
   const Lsn position = damage.receipts_position;
   damage.receipts_fit_slot =

@@ -59,8 +59,12 @@ struct Damage {
   const TableReceipts* receipts_of(const std::string& table) const;
 };
 
+/// Only a trial, which holds a free slot for a moment, shows that the server would skip commits.
+enum class SlotUse : std::uint8_t { none, trial };
+
 Result<Damage> examine_damage(SqlSession& session, const PipelineConfig& given,
-                              const std::optional<StoredPosition>& checkpoint);
+                              const std::optional<StoredPosition>& checkpoint,
+                              SlotUse use = SlotUse::trial);
 
 /// Whether a relay has noted a new type of the table's key since then. Rows that were sent before
 /// have ids that their records lack.
