@@ -10,7 +10,7 @@
 #include "commands/repair/slot_holder.h"
 #include "commands/shared/database/admin_session.h"
 #include "commands/shared/database/checkpoint_place.h"
-#include "config/secrets.h"
+#include "postgres/client/dsn_provider.h"
 #include "postgres/client/lock_watch.h"
 #include "postgres/recovery/slot_replacer.h"
 #include "postgres/replication/wal_source.h"
@@ -68,7 +68,7 @@ Result<bool> make_missing_slot(SqlSession& session, const PipelineConfig& config
                                [xmin](CatalogState& catalog) { catalog.slot_xmin = xmin; }));
   }
   ConnectionOptions options =
-      walsender_options(config.source, [&config] { return resolve_conninfo(config.source.dsn); });
+      walsender_options(config.source, dsn_provider(config.source.dsn));
   options.on_lock_wait = print_lock_wait;
   SlotReplacer replacer(libpq_connector(activity.loop(), std::move(options)), config,
                         [](const SourceNote&) {});

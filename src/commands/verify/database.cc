@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "config/secrets.h"
+#include "postgres/client/dsn_provider.h"
 #include "postgres/client/lock_watch.h"
 #include "postgres/client/side_connection.h"
 
@@ -11,7 +11,7 @@ namespace {
 
 ConnectionOptions connection_options(const SourceConfig& source, const SecretText& dsn,
                                      const char* dsn_name) {
-  const auto resolve = [dsn] { return resolve_conninfo(dsn); };
+  const auto resolve = dsn_provider(dsn);
   ConnectionOptions options =
       SideConnection::options_for(SideConnection::Purpose::verify, source, resolve);
   options.dsn_name = dsn_name;

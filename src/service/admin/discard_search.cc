@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "base/hex.h"
-#include "config/secrets.h"
+#include "postgres/client/dsn_provider.h"
 #include "postgres/client/sql_text.h"
 
 namespace outrider {
@@ -18,7 +18,7 @@ DiscardSearch::DiscardSearch(EventLoop& loop, const PipelineConfig& config,
       with_letters_(with_letters),
       end_(end),
       runner_(loop, SideConnection::Purpose::trace, config.source,
-              [dsn = discards_dsn(config)] { return resolve_conninfo(dsn); }) {}
+              dsn_provider(discards_dsn(config))) {}
 
 bool DiscardSearch::step(Now now) {
   if (done_) return true;

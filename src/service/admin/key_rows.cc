@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "base/parse_number.h"
-#include "config/secrets.h"
 #include "formats/debezium/outbox_columns.h"
+#include "postgres/client/dsn_provider.h"
 #include "postgres/client/filter_sql.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/outbox_tables.h"
@@ -149,7 +149,7 @@ KeyRows::KeyRows(EventLoop& loop, const PipelineConfig& config, const std::strin
       by_(by),
       end_(end),
       runner_(loop, SideConnection::Purpose::trace, config.source,
-              [dsn = config.source.dsn] { return resolve_conninfo(dsn); }) {}
+              dsn_provider(config.source.dsn)) {}
 
 bool KeyRows::step(Now now) {
   const Result<> driven = runner_.drive(now, [this](Now at) { return read_receipts(at); });

@@ -6,13 +6,13 @@
 #include <utility>
 
 #include "base/check.h"
-#include "config/secrets.h"
 #include "config/sink_address.h"
 #include "core/route/source_headers.h"
 #include "formats/debezium/debezium_mapper.h"
 #include "formats/debezium/outbox_columns.h"
 #include "formats/registry/framing_mapper.h"
 #include "postgres/checkpoints/checkpoint_sql.h"
+#include "postgres/client/dsn_provider.h"
 #include "postgres/recovery/reconciler.h"
 #include "postgres/recovery/slot_replacer.h"
 #include "service/pipeline/file_neighbours.h"
@@ -80,7 +80,7 @@ std::unique_ptr<DeadLetterTable> make_dead_letter_table(EventLoop& loop,
   const SecretText dsn =
       config.dead_letters.dsn.empty() ? config.source.dsn : config.dead_letters.dsn;
   DeadLetterTableOptions options =
-      dead_letter_table_options(config, [dsn] { return resolve_conninfo(dsn); });
+      dead_letter_table_options(config, dsn_provider(dsn));
   // With Kafka a transaction may wait for a letter; the other sinks go on meanwhile.
   if (config.sink() != SinkKind::kafka) options.store_interval = milliseconds(50);
   options.holder = [&source, is_apart = options.own_dsn]() -> HolderFence {
@@ -324,7 +324,7 @@ void Pipeline::release(Now now) {
 }
 
 DsnProvider Pipeline::source_dsn() const {
-  return [secret = config_.source.dsn] { return resolve_conninfo(secret); };
+  return dsn_provider(config_.source.dsn);
 }
 
 void Pipeline::turn(Now now) {

@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "config/secrets.h"
 #include "postgres/checkpoints/checkpoint_table.h"
+#include "postgres/client/dsn_provider.h"
 #include "sinks/stdout/ndjson_sink.h"
 
 namespace outrider {
@@ -58,7 +58,7 @@ Result<std::unique_ptr<PipelineSink>> open_sink(EventLoop& loop, const PipelineC
   SinkContext context{loop, config, observer.sink_notes(), nullptr, handler_queue};
   if (uses_checkpoint_table(config)) {
     context.checkpoint_table = make_checkpoint_table(
-        loop, config, [dsn = checkpoint_dsn(config)] { return resolve_conninfo(dsn); },
+        loop, config, dsn_provider(checkpoint_dsn(config)),
         observer.source_notes());
   }
   return driver_of(config.sink()).open(std::move(context));

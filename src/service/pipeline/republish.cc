@@ -9,11 +9,11 @@
 
 #include "base/text.h"
 #include "base/thread_time.h"
-#include "config/secrets.h"
 #include "core/relay/relay.h"
 #include "core/route/outbox_layout.h"
 #include "core/route/record_mapper.h"
 #include "formats/debezium/outbox_columns.h"
+#include "postgres/client/dsn_provider.h"
 #include "postgres/client/filter_sql.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/polling/due_time.h"
@@ -179,7 +179,7 @@ Result<std::unique_ptr<Republish>> Republish::create(EventLoop& loop, Log& log, 
   auto parts = std::make_unique<Parts>(log, clock, config, live, order.dry_run);
   OUTRIDER_TRY(TableRule tables, tables_of(config.outbox, order));
   OUTRIDER_TRY(parts->search, MissingSearch::begin(std::move(reconciler), order, clock.now().mono));
-  const DsnProvider dsn = [secret = config.source.dsn] { return resolve_conninfo(secret); };
+  const DsnProvider dsn = dsn_provider(config.source.dsn);
   const auto note_unread = [&unread = parts->unread](const LeftOutTable& table) {
     if (table.fault) unread.insert_or_assign(table.name, *table.fault);
   };

@@ -2,8 +2,8 @@
 
 #include <chrono>
 
-#include "config/secrets.h"
 #include "core/relay/relay.h"
+#include "postgres/client/dsn_provider.h"
 #include "postgres/dead_letters/discards.h"
 
 namespace outrider {
@@ -11,10 +11,6 @@ namespace {
 
 /// The holder has its own turns, and wakes nobody when it has done its part.
 constexpr std::chrono::milliseconds kHolderPollInterval{20};
-
-DsnProvider provider_of(const SecretText& dsn) {
-  return [dsn] { return resolve_conninfo(dsn); };
-}
 
 }  // namespace
 
@@ -41,8 +37,8 @@ Result<> RepublishLetters::drive(Now now) {
   if (witness_ == Witness::undecided) {
     witness_ = live_ != nullptr && live_->takes_missed_rows() ? Witness::holder : Witness::table;
     if (witness_ == Witness::table) {
-      table_.emplace(loop_, config_, provider_of(config_.source.dsn),
-                     provider_of(discards_dsn(config_)));
+      table_.emplace(loop_, config_, dsn_provider(config_.source.dsn),
+                     dsn_provider(discards_dsn(config_)));
     }
   }
   if (witness_ == Witness::holder) return follow_holder();

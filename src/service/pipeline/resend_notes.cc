@@ -1,8 +1,8 @@
+#include "postgres/client/dsn_provider.h"
 #include "service/pipeline/resend_notes.h"
 
 #include <utility>
 
-#include "config/secrets.h"
 
 namespace outrider {
 
@@ -11,7 +11,7 @@ ResendNotes::ResendNotes(EventLoop& loop, const PipelineConfig& config, NoteSink
       note_(std::move(note)),
       journal_(events_.open(config.name, now)),
       runner_(loop, SideConnection::Purpose::dead_letters, config.source,
-              [dsn = discards_dsn(config)] { return resolve_conninfo(dsn); }) {}
+              dsn_provider(discards_dsn(config))) {}
 
 void ResendNotes::drive(Now now) {
   if (has_ended_) return;
