@@ -5,6 +5,8 @@
 
 #include <string_view>
 
+#include "core/model/kafka_record.h"
+
 namespace outrider {
 
 class ForeignLanes {
@@ -13,6 +15,9 @@ class ForeignLanes {
 
   /// Also true while that is not known. The writer is then busy, and the row is offered again.
   virtual bool holds_back(std::string_view key, std::string_view topic) const = 0;
+  /// False while the holder could still send a dead letter of this event after it. The row is then
+  /// offered again.
+  virtual bool lets_pass(const OutboxEvent& event, const Record& record) = 0;
 };
 
 }  // namespace outrider

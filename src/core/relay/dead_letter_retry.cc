@@ -1,7 +1,10 @@
 // How a run of DeadLetterRetry begins, gets its letters and ends.
 #include "core/relay/dead_letter_retry.h"
 
+#include <algorithm>
 #include <utility>
+
+#include "core/model/superseded_letter.h"
 
 namespace outrider {
 
@@ -34,6 +37,12 @@ bool DeadLetterRetry::hold(bool on) {
   return on && end_automatic_run();
 }
 
+bool DeadLetterRetry::drop_read_letters() {
+  if (run_ && !run_->automatic) return false;
+  command_waits_ = true;  // The run sends nothing more.
+  return end_run();
+}
+
 bool DeadLetterRetry::start(const RetryRequest& request) {
   if (held_) return false;
   if (!end_automatic_run()) {
@@ -44,6 +53,8 @@ bool DeadLetterRetry::start(const RetryRequest& request) {
   progress_.running = true;
   run_.emplace(
       Run{RetryPages(book_, request), false, request.topic, ReleasePace(transactions_ != nullptr)});
+  run_->named_numbers = request.filter.numbers;
+  run_->named_ids = request.filter.event_ids;
   return true;
 }
 
@@ -118,15 +129,8 @@ void DeadLetterRetry::prepare(Now now) {
       ++progress_.skipped;
       continue;
     }
-    // The stored copy could follow a corrected row, and undo it. Since ids can come again, only a
-    // person can tell that the letter is not needed.
-    if (run_->automatic && letter.stored.was_republished && !only_waits(letter.stored.reason)) {
-      count_refusal(letter,
-                    {.kind = ErrorKind::poison,
-                     .message = "its row was republished, so the relay does not send this copy by "
-                                "itself: discard it, or retry it to send it as well",
-                     .hint = {},
-                     .code = "REPUBLISHED"},
+    if (is_superseded(letter.stored)) {
+      count_refusal(letter, {ErrorKind::poison, kRepublishedMessage, {}, kRepublishedCode},
                     false, now, std::chrono::milliseconds(config_.retry_max_ms));
       continue;
     }
@@ -149,6 +153,16 @@ void DeadLetterRetry::prepare(Now now) {
       return;
     }
   }
+}
+
+// The stored copy could follow a corrected row, and undo it. Since ids can come again, only a
+// person can tell whether the letter is needed. One that was stored while the republish ran has no
+// mark, but was noted at the delivery.
+bool DeadLetterRetry::is_superseded(const StoredLetter& letter) const {
+  return (letter.code == kRepublishedCode ||
+          (letter.was_republished && !only_waits(letter.reason))) &&
+         std::ranges::count(run_->named_numbers, letter.number) == 0 &&
+         std::ranges::count(run_->named_ids, letter.event_id) == 0;
 }
 
 Record DeadLetterRetry::record_to_send(const StoredLetter& letter) const {

@@ -68,6 +68,9 @@ class DeadLetterRetry {
   /// While on, no run begins and an automatic one is ended, so that letters can be removed without
   /// being sent. True as soon as none is on its way; ask again until then.
   bool hold(bool on);
+  /// Ends an automatic run, so that the next reads its letters anew. False while letters are on
+  /// their way, or a command's run lasts.
+  bool drop_read_letters();
 
   /// Advances the retries, once per event loop iteration. Returns true if dead letters were resent
   /// to a transactional sink; the caller must then call mark() to commit them.
@@ -108,6 +111,9 @@ class DeadLetterRetry {
     std::set<std::int64_t> suspects = {};  ///< By number; at most a page.
     AbsentDestinations absent = {};
     std::size_t keys_max = kKeysFirst;
+    /// The letters that a command has named one by one.
+    std::vector<std::int64_t> named_numbers = {};
+    std::vector<std::string> named_ids = {};
   };
 
   // The turn, in dead_letter_turn.cc.
@@ -141,6 +147,7 @@ class DeadLetterRetry {
   /// False while a page or a batch is under way.
   bool end_run();
   std::optional<MonoTime> run_deadline() const;
+  bool is_superseded(const StoredLetter& letter) const;
   Record record_to_send(const StoredLetter& letter) const;
   std::optional<Destination> absent_destination(const StoredLetter& letter) const;
 

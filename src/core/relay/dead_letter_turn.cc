@@ -156,8 +156,8 @@ void DeadLetterRetry::fill_batch(Now now) {
     Group& group = groups[order_group_of(stored)];
     group.is_closed =
         group.is_closed || (letter->lane && !run_->pages.wants(*letter->lane)) ||
-        !book_.records.complete(stored) || !fits(group, stored) || absent_destination(stored) ||
-        follows_lost_row(stored) ||
+        is_superseded(stored) || !book_.records.complete(stored) || !fits(group, stored) ||
+        absent_destination(stored) || follows_lost_row(stored) ||
         send_letter(letter, PoisonIsolator::Sent::in_batch, now) != ProduceStatus::accepted;
     if (group.is_closed) {
       ++passed;

@@ -82,6 +82,10 @@ Result<bool> Publisher::offer(const OutgoingRow& row, Now now) {
   if (const RefusalBook::Verdict* verdict = outlet_.refusals().verdict(row.place)) {
     return letters_.condemned(row, *verdict, now);
   }
+  if (ports_.foreign_lanes != nullptr &&
+      !ports_.foreign_lanes->lets_pass(row.mapped.event, row.mapped.record)) {
+    return false;
+  }
   return send_row(row, now);
 }
 

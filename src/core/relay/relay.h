@@ -70,6 +70,8 @@ class Relay {
   void cancel_retry() { tenure_->publisher.retry().cancel(); }
   /// See DeadLetterRetry::hold().
   bool hold_retries(bool on) { return tenure_->publisher.retry().hold(on); }
+  /// True once no dead letter that was read before this call can be sent; ask again until then.
+  bool drop_read_letters() { return tenure_->publisher.retry().drop_read_letters(); }
   /// The cause may be mended, so the automatic retries of all parked keys, or of one, are due.
   void retry_parked_keys();
   void retry_parked_key(std::string_view key) { tenure_->publisher.lanes().make_due(key); }

@@ -48,7 +48,7 @@ struct RelayPorts {
   /// Makes spans of events; null if spans are off.
   EventTracer* tracer = nullptr;
   /// The keys that another relay has parked; null unless this one sends rows beside it.
-  const ForeignLanes* foreign_lanes = nullptr;
+  ForeignLanes* foreign_lanes = nullptr;
 };
 
 struct RelayOptions {

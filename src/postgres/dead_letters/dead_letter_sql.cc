@@ -12,6 +12,7 @@
 #include "base/large_buffers.h"
 #include "base/text.h"
 #include "core/model/change.h"
+#include "core/model/superseded_letter.h"
 #include "postgres/client/binary_values.h"
 #include "postgres/dead_letters/discards.h"
 
@@ -424,13 +425,13 @@ Statement refusal_statement(const SlotIdentity& identity,
   statement.sql = fmt::format(
       R"(UPDATE outrider.dead_letters
 SET attempts = attempts + {attempts}{at}, last_failure = statement_timestamp(),
-  code = {codes}{at}, message = {messages}{at},
+  code = CASE code WHEN '{kept}' THEN code ELSE {codes}{at} END, message = {messages}{at},
   retry_after = statement_timestamp() + {delays}{at}::interval, last_outcome = {tokens}{at}
 WHERE number = ANY ({numbers}) AND ({own}) IS TRUE AND last_outcome IS DISTINCT FROM {tokens}{at})",
       fmt::arg("at", "[pg_catalog.array_position(" + numbers + ", number)]"),
       fmt::arg("numbers", numbers), fmt::arg("tokens", tokens), fmt::arg("attempts", attempts),
       fmt::arg("codes", codes), fmt::arg("messages", messages), fmt::arg("delays", delays),
-      fmt::arg("own", own));
+      fmt::arg("own", own), fmt::arg("kept", kRepublishedCode));
   return statement;
 }
 

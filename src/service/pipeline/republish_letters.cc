@@ -15,11 +15,13 @@ constexpr std::chrono::milliseconds kHolderPollInterval{20};
 }  // namespace
 
 RepublishLetters::RepublishLetters(EventLoop& loop, const PipelineConfig& config, Relay* live,
-                                   bool rows_are_missed)
+                                   bool rows_are_missed, bool has_letter_table)
     : loop_(loop),
       config_(config),
       live_(live),
-      witness_(rows_are_missed ? Witness::undecided : Witness::nobody) {}
+      witness_(rows_are_missed && has_letter_table ? Witness::undecided : Witness::nobody) {
+  if (has_letter_table) marks_.emplace(loop, config, live);
+}
 
 bool RepublishLetters::knows_keys() const {
   if (witness_ == Witness::holder) return live_->takes_missed_rows();
@@ -34,6 +36,7 @@ bool RepublishLetters::holds_back(std::string_view key, std::string_view topic) 
 
 Result<> RepublishLetters::drive(Now now) {
   driven_at_ = now.mono;
+  if (marks_) OUTRIDER_TRY(marks_->drive(now));
   if (witness_ == Witness::undecided) {
     witness_ = live_ != nullptr && live_->takes_missed_rows() ? Witness::holder : Witness::table;
     if (witness_ == Witness::table) {
@@ -85,6 +88,7 @@ bool RepublishLetters::next_stored(std::uint64_t& sequence) {
 }
 
 Trouble RepublishLetters::trouble() const {
+  if (Trouble of_marks = marks_ ? marks_->trouble() : Trouble()) return of_marks;
   if (knows_keys()) return handed_.empty() ? Trouble() : live_->trouble();
   if (witness_ != Witness::holder) return table_ ? table_->trouble() : Trouble();
   return transient("only the relay's stream can tell which keys are parked, and it does not run",
@@ -92,6 +96,10 @@ Trouble RepublishLetters::trouble() const {
 }
 
 std::optional<MonoTime> RepublishLetters::deadline() const {
+  return earliest(own_deadline(), marks_ ? marks_->deadline() : std::nullopt);
+}
+
+std::optional<MonoTime> RepublishLetters::own_deadline() const {
   if (!settled_.empty()) return driven_at_;
   if (table_) return table_->deadline();
   const bool waits = !knows_keys() || !handed_.empty() || is_holder_busy_;

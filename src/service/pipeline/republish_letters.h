@@ -14,6 +14,7 @@
 #include "core/ports/dead_letter_store.h"
 #include "core/ports/foreign_lanes.h"
 #include "postgres/dead_letters/parked_key_reader.h"
+#include "service/pipeline/letter_marks.h"
 
 namespace outrider {
 
@@ -24,11 +25,14 @@ class RepublishLetters final : public DeadLetterWriter, public ForeignLanes {
  public:
   /// `live` may be null. All arguments outlive this.
   RepublishLetters(EventLoop& loop, const PipelineConfig& config, Relay* live,
-                   bool rows_are_missed);
+                   bool rows_are_missed, bool has_letter_table);
 
   void set_receipts(ReceiptLedger& receipts) { receipts_ = &receipts; }
 
   bool holds_back(std::string_view key, std::string_view topic) const override;
+  bool lets_pass(const OutboxEvent& event, const Record& record) override {
+    return !marks_ || marks_->lets_pass(event, record);
+  }
 
   void open(const SlotIdentity&, Now) override {}
   bool ready() const override { return true; }
@@ -54,6 +58,7 @@ class RepublishLetters final : public DeadLetterWriter, public ForeignLanes {
 
   bool knows_keys() const;
   Result<> follow_holder();
+  std::optional<MonoTime> own_deadline() const;
 
   EventLoop& loop_;
   const PipelineConfig& config_;
@@ -61,6 +66,7 @@ class RepublishLetters final : public DeadLetterWriter, public ForeignLanes {
   Witness witness_;
   ReceiptLedger* receipts_ = nullptr;
   std::optional<ParkedKeyReader> table_;
+  std::optional<LetterMarks> marks_;
   std::vector<ParkedKey> none_;
   std::deque<Handed> handed_;
   std::uint64_t tenure_ = 0;  ///< The holder's, when it took the rows in `handed_`.

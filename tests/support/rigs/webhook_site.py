@@ -101,7 +101,7 @@ class WebhookSite:
         done = subprocess.run(
             [binary(), *words], capture_output=True, text=True, timeout=300, env=env
         )
-        assert done.returncode == code, done.stdout + done.stderr
+        assert code in (None, done.returncode), done.stdout + done.stderr
         return done.stdout + done.stderr
 
     # Events -----------------------------------------------------------------------------------
