@@ -15,6 +15,7 @@ std::optional<Fate> fate_under_way(const Facts& facts) {
     case EventStage::held:
       return facts.topic_fails ? Fate::topic_fails : Fate::held;
     case EventStage::sent:
+      if (facts.is_queued) return Fate::queued;
       return facts.topic_fails ? Fate::topic_fails : Fate::unacknowledged;
     case EventStage::lost:
       return facts.topic_fails ? Fate::topic_fails : Fate::interrupted;

@@ -72,6 +72,7 @@ struct EventFacts {
   Record record = Record::unread;
   EventStage stage = EventStage::none;  ///< Of the last attempt that the relay remembers.
   bool topic_fails = false;             ///< The Kafka sink keeps it until its topic works again.
+  bool is_queued = false;               ///< The sink keeps it behind an earlier event of its key.
   /// Why it was set aside, if `letter` or `stage` says that it was.
   DeadLetterReason reason = DeadLetterReason::refused;
 };
@@ -86,6 +87,7 @@ enum class Fate : std::uint8_t {
   unacknowledged,
   uncommitted,
   held,
+  queued,
   interrupted,
   topic_fails,
   refused,

@@ -16,6 +16,7 @@
 #include "service/admin/letter_jobs.h"
 #include "service/admin/status_fault.h"
 #include "service/pipeline/supervised_pipeline.h"
+#include "sinks/keyed/keyed_sink.h"
 
 namespace outrider {
 namespace {
@@ -157,6 +158,18 @@ std::string_view oldest_unsettled_id(const Pipeline& pipeline) {
   return pipeline.journal()->oldest_unsettled().value_or(RecentEvent()).id;
 }
 
+const Message* queued_message(const Pipeline& pipeline, const EventAnswer& event) {
+  if (pipeline.keyed() == nullptr || event.facts.stage != EventStage::sent) return nullptr;
+  return pipeline.keyed()->groups().find_follower(event.table, event.id);
+}
+
+std::string_view oldest_id_of_key(const Pipeline& pipeline, const Message& message) {
+  for (const RecentEvent& each : pipeline.journal()->find_key(message.row.event.aggregate_id)) {
+    if (each.stage == EventStage::sent) return each.id;
+  }
+  return {};
+}
+
 const Gap* gap_of_table(const Pipeline& pipeline, const std::string& table) {
   const GapBook* const book = pipeline.shown_gaps();
   if (book == nullptr) return nullptr;
@@ -216,6 +229,8 @@ void judge_events(const SupervisedPipeline& supervised, std::vector<EventAnswer>
     const KafkaProducerSink* const kafka = pipeline.kafka();
     const Trouble of_topic = kafka != nullptr ? kafka->topic_trouble(event.topic) : Trouble();
     event.facts.topic_fails = of_topic.has_value();
+    const Message* const queued = queued_message(pipeline, event);
+    event.facts.is_queued = queued != nullptr;
     const Gap* const gap = gap_of_table(pipeline, event.table);
     event.facts.has_gap = gap != nullptr;
     event.pipeline = pipeline.name();
@@ -227,7 +242,8 @@ void judge_events(const SupervisedPipeline& supervised, std::vector<EventAnswer>
       event.cause = gap_message(*gap) + ". To do: " + pipeline.observer().advice(gap_remedy(*gap).text);
     } else if (is_under_way(fate) || fate == Fate::backlog || fate == Fate::unconfirmed) {
       event.cause = stuck && stuck->id == event.id ? describe(stuck->error) : cause;
-      if (event.state == event_state::kWaiting && front != event.id) event.behind = front;
+      const std::string_view first = queued != nullptr ? oldest_id_of_key(pipeline, *queued) : front;
+      if (event.state == event_state::kWaiting && first != event.id) event.behind = first;
     }
   }
 }

@@ -205,6 +205,15 @@ class TraceJob final : public LetterJob {
     return has_none || all_were_read ? Letter::none : Letter::unread;
   }
 
+  /// Whether only a discard is known of this id, and a later event may have had it unseen, as after
+  /// TRUNCATE … RESTART IDENTITY.
+  bool may_be_reused(const EventAnswer& event) const {
+    return event.facts.discarded == EventFacts::Discarded::yes && !rows_ &&
+           event.facts.stage == EventStage::none && !is_uuid_text(event.id) &&
+           (event.time < time_text(supervised_.current().journal()->complete_since()) ||
+            !supervised_.current().active_relay().empty());
+  }
+
   FoundEvents judged(const TraceRequest& request) const {
     FoundEvents found = gathered(request);
     if (sets_nothing_aside_) found.add_discards({}, false);
@@ -215,6 +224,7 @@ class TraceJob final : public LetterJob {
     }
     for (EventAnswer& each : found.events) {
       if (each.facts.letter != EventFacts::Letter::stored) each.facts.letter = letter_fact(each);
+      if (may_be_reused(each)) each.facts.discarded = EventFacts::Discarded::perhaps;
     }
     judge_events(supervised_, found.events);
     for (EventAnswer& each : found.events) {

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstdio>
 #include <functional>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -15,6 +16,20 @@ namespace {
 
 /// A stop that gave up on acknowledgements has waited for the brokers already.
 constexpr std::chrono::milliseconds kUnconfirmedCloseTimeout{600};
+
+/// What costs one pipeline its slot, such as a failover, often costs the others theirs.
+constexpr std::chrono::seconds kSlotVerdictTime{5};
+
+bool has_lost_slot(const PipelineSet::Member& member) {
+  return member.pipeline.failed() && member.pipeline.error()->cause == ErrorCause::slot_lost;
+}
+
+bool awaits_slot_verdict(const Pipeline& pipeline) {
+  const Relay& relay = pipeline.relay();
+  if (polls(pipeline.config()) || relay.source_state() == SourceState::waiting) return false;
+  const bool streams = relay.phase() == Phase::streaming || relay.phase() == Phase::paused;
+  return !streams || pipeline.observer().has_unjudged_loss() || pipeline.sends_older_rows();
+}
 
 Result<> check_until(const PipelineConfig& pipeline, const RunUntil& until) {
   if (polls(pipeline) && (until.bound.lsn || until.bound.time)) {
@@ -219,7 +234,7 @@ void PipelineSet::end_if_over(Member& member, Now now) {
 }
 
 std::optional<MonoTime> PipelineSet::deadline(Now now) const {
-  std::optional<MonoTime> due = spans_ ? spans_->deadline() : std::nullopt;
+  std::optional<MonoTime> due = earliest(spans_ ? spans_->deadline() : std::nullopt, verdicts_until_);
   for (const Member& member : members_) {
     due = earliest(due, member.pipeline.deadline(now));
     // Skip a stopping pipeline's --until-* deadline: it is no longer updated, so once past it would
@@ -234,11 +249,15 @@ std::optional<MonoTime> PipelineSet::deadline(Now now) const {
 /// A failed pipeline ends by itself, and an earlier request would cut short its wait to record a
 /// gap. Once it has stopped, the request prevents a restart.
 void PipelineSet::stop_after_failure(Now now) {
-  stopping_ = true;
+  if (!std::exchange(stopping_, true) && std::ranges::any_of(members_, has_lost_slot)) {
+    verdicts_until_ = now.mono + kSlotVerdictTime;
+  }
+  if (verdicts_until_ && now.mono >= *verdicts_until_) verdicts_until_.reset();
   for (Member& member : members_) {
-    if (!member.pipeline.failed() || member.pipeline.ended()) {
-      member.pipeline.request_stop(now);
-    }
+    const bool goes_on = member.pipeline.failed()
+                             ? !member.pipeline.ended()
+                             : verdicts_until_ && awaits_slot_verdict(member.pipeline.current());
+    if (!goes_on) member.pipeline.request_stop(now);
   }
 }
 

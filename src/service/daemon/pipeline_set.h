@@ -118,6 +118,8 @@ class PipelineSet {
   std::unique_ptr<SpanExporter> spans_;  ///< Null while spans are off.
   std::list<Member> members_;            ///< The pipelines, in the order in which they were added.
   bool stopping_ = false;
+  /// After a lost slot, the other pipelines have until then to find out about theirs.
+  std::optional<MonoTime> verdicts_until_;
 };
 
 }  // namespace outrider

@@ -98,7 +98,8 @@ void PipelineMetrics::observe_turn(Now begin, Now end) {
     Pipeline* const pipeline = &each.supervised->current();
     const Relay& relay = pipeline->relay();
     pipeline->meter().note_turn(pipeline->slot_health(), relay.tracker().flushed_lsn(),
-                                relay.confirmed_lsn(), end);
+                                relay.confirmed_lsn(), end,
+                                relay.source_state() == SourceState::waiting);
     pipeline->meter().note_counters(relay.counters(), end.mono);
     if (const PollingSource* polling = pipeline->polling()) {
       pipeline->meter().note_empty(polling->empty_at(), relay.tracker().flushed_lsn());

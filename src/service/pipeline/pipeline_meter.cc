@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/ports/write_pace.h"
 #include "postgres/client/sqlstate.h"
 
 namespace outrider {
@@ -89,7 +90,13 @@ void PipelineMeter::on_stop_reason(const Error& error) {
 }
 
 void PipelineMeter::note_turn(const std::optional<SlotHealth>& health, Lsn flushed, Lsn confirmed,
-                              Now now) {
+                              Now now, bool is_standby) {
+  // A standby sees only the slot. An idle relay confirms it rarely, and each time writes more WAL.
+  constexpr auto kIdleConfirmation = 2 * WritePace::kIdleIntervalsMax * WritePace::kIntervalMax;
+  constexpr std::uint64_t kIdleWalBytes = 2'048;
+  const bool may_be_idle =
+      is_standby && health && health->active && health->backlog_bytes() < kIdleWalBytes;
+  age_.set_report_delay(may_be_idle ? kIdleConfirmation : std::chrono::milliseconds(0));
   if (!health) {
     catch_up_.lost();
   } else if (health->seen_at != health_at_) {

@@ -51,7 +51,8 @@ class PipelineMeter final : public RelayObserver {
   void on_stop_reason(const Error& error) override;
 
   /// After each turn: what the server said last, if anything, and how far we have come.
-  void note_turn(const std::optional<SlotHealth>& health, Lsn flushed, Lsn confirmed, Now now);
+  void note_turn(const std::optional<SlotHealth>& health, Lsn flushed, Lsn confirmed, Now now,
+                 bool is_standby = false);
 
   /// After each turn: the core's totals.
   void note_counters(const RelayCounters& totals, MonoTime now) { transactions_.note(totals, now); }

@@ -18,20 +18,17 @@ void UnpublishedAge::seen(MonoTime asked, Lsn wal_end) {
   if (!wal_end.is_valid()) {
     return;
   }
-  last_ = End{asked, wal_end};
-  if (!next_) {
-    next_ = last_;
+  if (!ends_.empty() && (ends_.back().wal_end == wal_end || ends_.size() == kEndsMax)) {
+    ends_.pop_back();
   }
+  // After a failover the WAL may end earlier than it did.
+  while (!ends_.empty() && ends_.back().wal_end > wal_end) ends_.pop_back();
+  ends_.push_back({asked, wal_end});
 }
 
 void UnpublishedAge::published(Lsn position) {
-  if (last_ && position >= last_->wal_end) {
-    caught_up_at_ = last_->asked;
-    next_.reset();
-    last_.reset();
-  } else if (next_ && position >= next_->wal_end) {
-    caught_up_at_ = next_->asked;
-    next_ = last_;
+  for (; !ends_.empty() && position >= ends_.front().wal_end; ends_.pop_front()) {
+    caught_up_at_ = ends_.front().asked;
   }
 }
 
@@ -40,7 +37,7 @@ UnpublishedAge::Age UnpublishedAge::at(Now now, std::optional<WallTime> oldest) 
     return {std::max(0.0, to_seconds(now.wall - *oldest)), false};
   }
   const auto since = now.mono - caught_up_at_;
-  if (since <= tolerance_) {
+  if (since <= tolerance_ + report_delay_) {
     return {};
   }
   return {to_seconds(since), true};

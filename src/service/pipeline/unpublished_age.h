@@ -6,10 +6,12 @@
 // relay). So it remembers when the server's WAL ended where: once everything before that position
 // is published, nothing unpublished can have been committed before that moment. Now minus the last
 // such moment is an upper bound, whatever the stream claims. Pure. Thread: loop. Units: seconds.
-// Limits: remembers two ends of WAL; the bound grows looser, never wrong, when more lie between.
+// Limits: remembers kEndsMax ends of WAL; the bound grows looser, never wrong, when more lie between.
 #pragma once
 
 #include <chrono>
+#include <cstddef>
+#include <deque>
 #include <optional>
 
 #include "base/clock.h"
@@ -32,11 +34,15 @@ class UnpublishedAge {
   void seen(MonoTime asked, Lsn wal_end);
   /// Everything that the server committed before `position` is published.
   void published(Lsn position);
+  /// published() may tell a position so much later than it is reached, which is no delay either.
+  void set_report_delay(std::chrono::milliseconds delay) { report_delay_ = delay; }
 
   /// `oldest`: commit time of the oldest received transaction that is not published.
   Age at(Now now, std::optional<WallTime> oldest) const;
 
  private:
+  static constexpr std::size_t kEndsMax = 64;
+
   struct End {
     MonoTime asked{};
     Lsn wal_end;
@@ -44,8 +50,8 @@ class UnpublishedAge {
 
   const std::chrono::milliseconds tolerance_;
   MonoTime caught_up_at_;
-  std::optional<End> next_;  ///< The oldest end that is not reached.
-  std::optional<End> last_;  ///< The newest one.
+  std::chrono::milliseconds report_delay_{0};
+  std::deque<End> ends_;  ///< Those that are not reached, oldest first.
 };
 
 }  // namespace outrider

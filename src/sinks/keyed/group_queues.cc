@@ -91,6 +91,16 @@ bool GroupQueues::may_hold_aggregate(std::string_view aggregate_id) const {
   return aggregates_.contains(aggregate_hash(aggregate_id));
 }
 
+const Message* GroupQueues::find_follower(std::string_view table, std::string_view event_id) const {
+  for (const auto& [name, group] : behind_) {
+    for (const QueuedMessage& queued : group) {
+      const OutboxEvent& event = queued.message->row.event;
+      if (event.event_id == event_id && event.table == table) return queued.message.get();
+    }
+  }
+  return nullptr;
+}
+
 void GroupQueues::count_out(const QueuedMessage& queued) {
   --size_;
   const auto count = aggregates_.find(aggregate_hash(queued.message->row.event.aggregate_id));

@@ -85,6 +85,9 @@ class GroupQueues {
   bool share_group(const Record& one, const Record& other);
   /// Returns false only if no message of this aggregate is left, in whichever group.
   bool may_hold_aggregate(std::string_view aggregate_id) const;
+  /// Returns the message of this event if it waits behind another of its group, or else null. It
+  /// looks at every such message.
+  const Message* find_follower(std::string_view table, std::string_view event_id) const;
   /// Returns the number of messages that are queued, in flight or awaiting a retry.
   std::size_t size() const { return size_; }
 

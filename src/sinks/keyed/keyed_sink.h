@@ -71,6 +71,7 @@ class KeyedSink final : public EventSink, private Refusals {
   /// wait for an earlier message of their key, for transport capacity or for a retry.
   std::size_t in_flight() const { return run_.messages_in_flight; }
   std::size_t waiting() const { return run_.groups.size() - in_flight(); }
+  const GroupQueues& groups() const { return run_.groups; }
 
  private:
   /// One call of Transport::send() or send_batch().

@@ -179,3 +179,14 @@ def test_a_lost_slot_does_not_hide_that_the_broker_is_down(
         victim_kafka.start()
     assert r.read_all() == ["before", *payloads(2)]
     wait_until(lambda: status_of(r.relay)["fault"] is None, PATIENCE_S, "the fault to end", 0.2)
+
+
+def test_the_exit_tells_of_every_lost_slot(bare):
+    one, two = (with_delivered_rows(bare({"name": name})) for name in ("one", "two"))
+    for r in (one, two):
+        r.lose(f"{rows_sql(5)}; {PURGE}")
+    one.relay.config.update(pipelines=[one.pipeline, two.pipeline])
+    one.relay.write_config()
+    log = problems_in(refused_start(one.relay))
+    for told in (log, ask(one.relay, "status")):
+        assert {f'slot "{r.slot}" was lost' for r in (one, two)} == set(diagnosis(told)[0]), told

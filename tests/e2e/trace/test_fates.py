@@ -142,3 +142,19 @@ def test_recent_events_list_a_released_event_once(traced):
     assert listed("last=10") == ["delivered"]
     assert listed("after=0") == ["waiting", "delivered"]
     assert listed("last=10", poison) == ["discarded"]
+
+
+def test_a_reused_id_is_not_called_discarded(traced):
+    s = traced(creator="migration", key="serial")
+    (table,) = s.tables
+    s.sql(s.layout.insert(table, 1, "refused", ILLEGAL_TOPIC))
+    wait_until(lambda: len(s.json("dead-letters list")) == 1, PATIENCE_S, "the letter", 0.1)
+    s.run("dead-letters discard", "--id", "1")
+    assert on_the_page(s, id="1") == ["discarded"]
+    s.sql("UPDATE outrider.discards SET discarded_at = now() - interval '2 days'")
+    s.sql(f"DELETE FROM {table}")
+    s.sql(s.layout.insert(table, 1, "fine", s.topic))
+    s.wait_confirmed(PATIENCE_S)
+    restart(s)
+    (answer,) = as_the_page_asks(s.relay, id="1")
+    assert (answer["state"], answer["reason"]) == ("unknown", "perhaps_discarded")
