@@ -107,9 +107,10 @@ std::string receipts_notice(std::string_view prefix, const ReceiptPlan& plan) {
     notice.say("Receipts",
                "from its next start the relay records which rows it has sent, so that a missed row "
                "is found and never cleaned up. For that its role gets SELECT on the outbox and "
-               "writes three tables in schema outrider. It costs 8 bytes an event, a small "
-               "transaction for each 100 events or each second (every ten seconds when idle), and "
-               "reads of the recent rows. delivery.receipts: off leaves them out.");
+               "writes three tables in schema outrider. It costs 8 bytes an event and about 160 "
+               "for each second that has events, a small transaction for each 100 events or each "
+               "second (every ten seconds when idle), and reads of the recent rows. "
+               "delivery.receipts: off leaves them out.");
   }
   if (!plan.table_advice.empty()) {
     notice.advise("Your table",
