@@ -285,7 +285,8 @@ std::string gap_rows(const std::vector<JsonDom>& gaps, const std::string& shown_
     if (remedy != shown_remedy) out += status_row("  remedy", remedy);
   }
   if (gaps.size() <= kGapsShown) return out;
-  return out + status_row("gaps", fmt::format("{} in all; see \"outrider gaps list\"", gaps.size()));
+  return out +
+         status_row("gaps", fmt::format("{} in all; see \"outrider gaps list\"", gaps.size()));
 }
 
 std::string pipeline_rows(const JsonDom& pipeline) {

@@ -67,8 +67,7 @@ Result<bool> make_missing_slot(SqlSession& session, const PipelineConfig& config
     OUTRIDER_TRY(amend_catalog(config, here, *damage.checkpoint,
                                [xmin](CatalogState& catalog) { catalog.slot_xmin = xmin; }));
   }
-  ConnectionOptions options =
-      walsender_options(config.source, dsn_provider(config.source.dsn));
+  ConnectionOptions options = walsender_options(config.source, dsn_provider(config.source.dsn));
   options.on_lock_wait = print_lock_wait;
   SlotReplacer replacer(libpq_connector(activity.loop(), std::move(options)), config,
                         [](const SourceNote&) {});

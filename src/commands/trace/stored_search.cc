@@ -360,9 +360,9 @@ class StoredSearch {
   bool may_lie_in_gap(const EventAnswer& answer) const {
     const Fate fate = fate_of(answer.facts);
     if (fate == Fate::passed) return true;
-    return relay_ == nullptr && (fate == Fate::no_slot || fate == Fate::unconfirmed ||
-                                 fate == Fate::backlog || fate == Fate::absent ||
-                                 fate == Fate::missed);
+    return relay_ == nullptr &&
+           (fate == Fate::no_slot || fate == Fate::unconfirmed || fate == Fate::backlog ||
+            fate == Fate::absent || fate == Fate::missed);
   }
 
   void add_losses(std::vector<EventAnswer>& answers) const {

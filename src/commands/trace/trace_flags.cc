@@ -32,7 +32,8 @@ void add_trace(CLI::App& app, CommandLine& line) {
       "waiting or a dead letter. 2: its state is unknown, and the answer says why.\n");
   command->callback([&line, &control, &flags] {
     control.command = "trace";
-    line.code = trace::run_trace(request_of(line.flags), given_flags_of(line.flags), control, flags);
+    line.code =
+        trace::run_trace(request_of(line.flags), given_flags_of(line.flags), control, flags);
   });
 }
 

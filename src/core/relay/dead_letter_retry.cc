@@ -88,8 +88,8 @@ void DeadLetterRetry::drive(bool is_allowed, Now now) {
     if (run_->pages.reads_lanes()) run_->pace.page_read(fetched->size(), now.mono);
     page_ = run_->pages.take(std::move(*fetched));
   }
-  const bool is_done = run_ && page_.empty() && run_->pages.is_done() &&
-                       ports_.letter_reader->unresolved() == 0;
+  const bool is_done =
+      run_ && page_.empty() && run_->pages.is_done() && ports_.letter_reader->unresolved() == 0;
   if (is_done || must_end()) {
     if (end_run()) timer_.rest(now.mono);
     return;
@@ -130,8 +130,8 @@ void DeadLetterRetry::prepare(Now now) {
       continue;
     }
     if (is_superseded(letter.stored)) {
-      count_refusal(letter, {ErrorKind::poison, kRepublishedMessage, {}, kRepublishedCode},
-                    false, now, std::chrono::milliseconds(config_.retry_max_ms));
+      count_refusal(letter, {ErrorKind::poison, kRepublishedMessage, {}, kRepublishedCode}, false,
+                    now, std::chrono::milliseconds(config_.retry_max_ms));
       continue;
     }
     const Result<> made = book_.records.complete(letter.stored);

@@ -40,9 +40,9 @@ struct RetryProgress {
   bool cancelled = false;
   std::uint64_t delivered = 0;
   std::uint64_t refused = 0;
-  std::uint64_t queued = 0;    ///< Polling: not sent here, the source gives them again.
-  std::uint64_t skipped = 0;   ///< Behind a refused letter of the same key.
-  std::optional<Error> error;  ///< Why letters were not tried.
+  std::uint64_t queued = 0;            ///< Polling: not sent here, the source gives them again.
+  std::uint64_t skipped = 0;           ///< Behind a refused letter of the same key.
+  std::optional<Error> error;          ///< Why letters were not tried.
   std::vector<RetryRefusal> refusals;  ///< The first kRefusalsMax.
 };
 
@@ -140,9 +140,7 @@ class DeadLetterRetry {
   void fetch_page(Now now);
   /// Passes over the page's first letters until one can be sent.
   void prepare(Now now);
-  bool must_end() const {
-    return run_ && (run_->automatic ? command_waits_ : progress_.cancelled);
-  }
+  bool must_end() const { return run_ && (run_->automatic ? command_waits_ : progress_.cancelled); }
   bool end_automatic_run() { return (!run_ || run_->automatic) && end_run(); }
   /// False while a page or a batch is under way.
   bool end_run();

@@ -528,8 +528,9 @@ Result<StuckEvent> DeadLetterer::skip(std::string_view event_id) {
         "only the oldest failing event can be skipped; see \"outrider status\"");
   }
   if (ports_.letter_writer == nullptr && config_.topic.empty()) {
-    return fail(ErrorKind::configuration, "this pipeline keeps no dead letters, so the event stays",
-                "set dead_letters.on_poison to dead_letter or park_key, and run \"outrider reload\"");
+    return fail(
+        ErrorKind::configuration, "this pipeline keeps no dead letters, so the event stays",
+        "set dead_letters.on_poison to dead_letter or park_key, and run \"outrider reload\"");
   }
   if (book_.policy.parks_keys() && book_.policy.parking_room() == 0) {
     return fail(ErrorKind::configuration, "no further key can be parked, so the event stays",
@@ -539,10 +540,10 @@ Result<StuckEvent> DeadLetterer::skip(std::string_view event_id) {
     if (skips(stuck->sequence)) return std::move(*stuck);
     return fail(transient("another event is being skipped", "try again in a moment"));
   }
-  skip_ = {stuck->sequence,
-           {ErrorKind::poison, "skipped by an operator: " + stuck->error.message,
-            "once the cause is removed, run \"outrider dead-letters retry --all\"",
-            stuck->error.code}};
+  skip_ = {
+      stuck->sequence,
+      {ErrorKind::poison, "skipped by an operator: " + stuck->error.message,
+       "once the cause is removed, run \"outrider dead-letters retry --all\"", stuck->error.code}};
   outlet_.end_wait();
   return std::move(*stuck);
 }

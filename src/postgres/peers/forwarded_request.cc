@@ -19,7 +19,8 @@ constexpr std::size_t kRequestIdBytes = 16;
 constexpr std::int64_t kRequestPatienceMs = 8'000;
 
 Error with_unknown_outcome(Error error) {
-  error.hint = "the command may have been carried out; see \"outrider status\" before you repeat it";
+  error.hint =
+      "the command may have been carried out; see \"outrider status\" before you repeat it";
   return error;
 }
 

@@ -279,7 +279,8 @@ void SnapshotSource::begin(SnapshotProgress from, const StreamStart& start) {
          "dropped since the slot was made, its older rows are not published",
          {{"hint",
            "nothing is missing if no tenant was dropped; else restore its table and send its rows "
-           "with \"outrider republish --table NAME --where true\" (docs/guides/snapshots.md, \"Patterns\")"}});
+           "with \"outrider republish --table NAME --where true\" (docs/guides/snapshots.md, "
+           "\"Patterns\")"}});
   }
   look_.reset();
   rows_.begin(std::move(from), joint_);

@@ -239,10 +239,12 @@ void judge_events(const SupervisedPipeline& supervised, std::vector<EventAnswer>
     if (fate == Fate::topic_fails) {
       event.cause = describe(*of_topic);
     } else if (fate == Fate::in_gap) {
-      event.cause = gap_message(*gap) + ". To do: " + pipeline.observer().advice(gap_remedy(*gap).text);
+      event.cause =
+          gap_message(*gap) + ". To do: " + pipeline.observer().advice(gap_remedy(*gap).text);
     } else if (is_under_way(fate) || fate == Fate::backlog || fate == Fate::unconfirmed) {
       event.cause = stuck && stuck->id == event.id ? describe(stuck->error) : cause;
-      const std::string_view first = queued != nullptr ? oldest_id_of_key(pipeline, *queued) : front;
+      const std::string_view first =
+          queued != nullptr ? oldest_id_of_key(pipeline, *queued) : front;
       if (event.state == event_state::kWaiting && first != event.id) event.behind = first;
     }
   }

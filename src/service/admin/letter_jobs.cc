@@ -1,8 +1,8 @@
+#include "service/admin/letter_jobs.h"
 #include "base/hex.h"
 #include "base/timestamp_text.h"
 #include "base/utf8.h"
 #include "core/route/raw_row.h"
-#include "service/admin/letter_jobs.h"
 
 #include <chrono>
 #include <cstddef>

@@ -179,11 +179,10 @@ AdvisedCommands PipelineSet::advice_for(const std::string& name) const {
 }
 
 void PipelineSet::log_failure(const SupervisedPipeline& pipeline) {
-  std::string hint = has_socket_
-                         ? "remove the cause, then: " +
-                               advice_for(pipeline.name()).line({"", {"restart"}})
-                         : "remove the cause and restart the process; with "
-                           "control.socket set, one pipeline can be restarted";
+  std::string hint =
+      has_socket_ ? "remove the cause, then: " + advice_for(pipeline.name()).line({"", {"restart"}})
+                  : "remove the cause and restart the process; with "
+                    "control.socket set, one pipeline can be restarted";
   if (is_in_service()) {
     hint = pipeline.retries() ? "remove the cause; the relay tries again by itself"
                               : "remove the cause, and then reload the relay";
@@ -234,7 +233,8 @@ void PipelineSet::end_if_over(Member& member, Now now) {
 }
 
 std::optional<MonoTime> PipelineSet::deadline(Now now) const {
-  std::optional<MonoTime> due = earliest(spans_ ? spans_->deadline() : std::nullopt, verdicts_until_);
+  std::optional<MonoTime> due =
+      earliest(spans_ ? spans_->deadline() : std::nullopt, verdicts_until_);
   for (const Member& member : members_) {
     due = earliest(due, member.pipeline.deadline(now));
     // Skip a stopping pipeline's --until-* deadline: it is no longer updated, so once past it would

@@ -49,8 +49,8 @@ class PipelineSet {
     RunUntil until;
     PipelineTarget::ConfigLoader load;  ///< Rereads a pipeline's settings for `outrider restart`.
     std::string address;                ///< How operators reach this process.
-    HandlerQueue* handler_queue = nullptr;      ///< Null unless the relay runs inside a service.
-    GivenFlags given = {};                      ///< Leads an advised command to this relay.
+    HandlerQueue* handler_queue = nullptr;  ///< Null unless the relay runs inside a service.
+    GivenFlags given = {};                  ///< Leads an advised command to this relay.
   };
 
   PipelineSet(EventLoop& loop, Log& log, const Clock& clock, PipelineMetrics& metrics,

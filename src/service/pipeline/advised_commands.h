@@ -39,8 +39,8 @@ class AdvisedCommands {
 
   /// The step's command, with the flags that this command takes.
   std::string line(const RemedyStep& step) const;
-  /// Does the same for each command that stands in double quotes, as in a hint. A flag that is there
-  /// is not repeated, so a command can add what the relay's advice lacks.
+  /// Does the same for each command that stands in double quotes, as in a hint. A flag that is
+  /// there is not repeated, so a command can add what the relay's advice lacks.
   std::string complete(std::string text) const;
 
   // `words` are those after "outrider", such as {"gaps", "accept", "--number", "3"}.

@@ -51,7 +51,7 @@ class LetterMarks {
   bool is_listed_ = false;
   Step step_ = Step::none;
   bool has_advanced_ = false;  ///< In the last drive(), so the row should be offered again.
-  std::size_t marked_ = 0;  ///< The hash of the row that `mark_` is about.
+  std::size_t marked_ = 0;     ///< The hash of the row that `mark_` is about.
   Statement mark_;
   MonoTime driven_at_{};
 };

@@ -79,8 +79,7 @@ std::unique_ptr<DeadLetterTable> make_dead_letter_table(EventLoop& loop,
                                                         RelayLog& observer) {
   const SecretText dsn =
       config.dead_letters.dsn.empty() ? config.source.dsn : config.dead_letters.dsn;
-  DeadLetterTableOptions options =
-      dead_letter_table_options(config, dsn_provider(dsn));
+  DeadLetterTableOptions options = dead_letter_table_options(config, dsn_provider(dsn));
   // With Kafka a transaction may wait for a letter; the other sinks go on meanwhile.
   if (config.sink() != SinkKind::kafka) options.store_interval = milliseconds(50);
   options.holder = [&source, is_apart = options.own_dsn]() -> HolderFence {
@@ -323,9 +322,7 @@ void Pipeline::release(Now now) {
       now.mono);
 }
 
-DsnProvider Pipeline::source_dsn() const {
-  return dsn_provider(config_.source.dsn);
-}
+DsnProvider Pipeline::source_dsn() const { return dsn_provider(config_.source.dsn); }
 
 void Pipeline::turn(Now now) {
   if (released()) {

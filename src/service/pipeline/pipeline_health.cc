@@ -229,8 +229,9 @@ Error Pipeline::source_stall() const {
     return *lost;
   }
   if (relay_->phase() == Phase::paused) {
-    return on_side(ErrorSide::relay, transient("the relay has stopped reading",
-                                               "see \"outrider status\" and the log", "NO_PROGRESS"));
+    return on_side(ErrorSide::relay,
+                   transient("the relay has stopped reading", "see \"outrider status\" and the log",
+                             "NO_PROGRESS"));
   }
   if (const Trouble lock = observer_->lock_wait()) {
     return *lock;

@@ -58,8 +58,7 @@ Result<std::unique_ptr<PipelineSink>> open_sink(EventLoop& loop, const PipelineC
   SinkContext context{loop, config, observer.sink_notes(), nullptr, handler_queue};
   if (uses_checkpoint_table(config)) {
     context.checkpoint_table = make_checkpoint_table(
-        loop, config, dsn_provider(checkpoint_dsn(config)),
-        observer.source_notes());
+        loop, config, dsn_provider(checkpoint_dsn(config)), observer.source_notes());
   }
   return driver_of(config.sink()).open(std::move(context));
 }

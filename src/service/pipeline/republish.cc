@@ -211,9 +211,9 @@ Result<std::unique_ptr<Republish>> Republish::create(EventLoop& loop, Log& log, 
     if (emit_span) parts->tracer = std::make_unique<SpanTracer>(config, emit_span);
     RelayPorts ports{*parts->source, parts->sink->events(), parts->sink->checkpoints(),
                      *parts->mapper, observer};
-    ports.letter_writer = &parts->letters.emplace(loop, parts->config, live,
-                                                  order.missing || order.are_missed,
-                                                  needs_dead_letter_table(given));
+    ports.letter_writer =
+        &parts->letters.emplace(loop, parts->config, live, order.missing || order.are_missed,
+                                needs_dead_letter_table(given));
     ports.foreign_lanes = &*parts->letters;
     ports.receipts = parts->receipts.get();
     ports.tracer = parts->tracer.get();

@@ -24,8 +24,8 @@ class Relay;
 class RepublishLetters final : public DeadLetterWriter, public ForeignLanes {
  public:
   /// `live` may be null. All arguments outlive this.
-  RepublishLetters(EventLoop& loop, const PipelineConfig& config, Relay* live,
-                   bool rows_are_missed, bool has_letter_table);
+  RepublishLetters(EventLoop& loop, const PipelineConfig& config, Relay* live, bool rows_are_missed,
+                   bool has_letter_table);
 
   void set_receipts(ReceiptLedger& receipts) { receipts_ = &receipts; }
 

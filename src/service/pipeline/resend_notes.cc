@@ -1,8 +1,7 @@
-#include "postgres/client/dsn_provider.h"
 #include "service/pipeline/resend_notes.h"
+#include "postgres/client/dsn_provider.h"
 
 #include <utility>
-
 
 namespace outrider {
 

@@ -6,7 +6,8 @@
 // relay). So it remembers when the server's WAL ended where: once everything before that position
 // is published, nothing unpublished can have been committed before that moment. Now minus the last
 // such moment is an upper bound, whatever the stream claims. Pure. Thread: loop. Units: seconds.
-// Limits: remembers kEndsMax ends of WAL; the bound grows looser, never wrong, when more lie between.
+// Limits: remembers kEndsMax ends of WAL; the bound grows looser, never wrong, when more lie
+// between.
 #pragma once
 
 #include <chrono>

@@ -53,7 +53,9 @@ def test_the_gap_is_loud_until_its_rows_are_sent(victim_postgres, policy):
         }
         (cause,) = re.findall(r'slot "\w+" was lost; the gap begins at [\w:.-]+Z', told["repair"])
         step = f"outrider repair --apply -c '{bank.relays[0].config_path}'"
-        assert [who for who, text in told.items() if cause not in text or step not in text] == [], told
+        assert [who for who, text in told.items() if cause not in text or step not in text] == [], (
+            told
+        )
         assert "Usually" not in traced["message"] and "EVENTS MAY BE MISSING" in told["status"]
 
         relay = bank.relays[0].start(wait_ready=False)

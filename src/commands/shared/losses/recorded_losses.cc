@@ -45,8 +45,8 @@ Result<RecordedLosses> read_recorded_losses(const PipelineConfig& pipeline) {
       read_own_checkpoint(pipeline, {system_identifier_of(*session), before.database, slot});
   if (!stored) found.checkpoint = stored.error();
   // A trial would hold the slot, which a starting relay may want.
-  OUTRIDER_TRY(const Damage damage, examine_damage(*session, pipeline,
-                                                   stored.value_or(std::nullopt), SlotUse::none));
+  OUTRIDER_TRY(const Damage damage,
+               examine_damage(*session, pipeline, stored.value_or(std::nullopt), SlotUse::none));
   OUTRIDER_TRY(const ServerFacts after, read_server(*session, kRecordReaderName, slot));
   found.is_slot_read = after.slot && after.slot->active;
   // A relay may have moved the slot beyond the checkpoint since that was read.
@@ -56,7 +56,8 @@ Result<RecordedLosses> read_recorded_losses(const PipelineConfig& pipeline) {
     found.losses.push_back(loss_of_slot(damage));
   }
   for (const Gap& gap : damage.contents.gaps) {
-    if (!gap.is_accepted) found.losses.push_back({gap.table, gap_message(gap), gap_remedy(gap).text});
+    if (!gap.is_accepted)
+      found.losses.push_back({gap.table, gap_message(gap), gap_remedy(gap).text});
   }
   return found;
 }
