@@ -170,8 +170,8 @@ PipelineFault letters_fault(const FaultFacts::DeadLetters& letters, const FaultF
     fault.safety = fmt::format("Such events are safe in the {} table",
                                facts.slot.empty() ? "outbox" : "dead-letter");
     fault.remedy =
-        "see \"outrider dead-letters list\", remove the cause (a changed file needs "
-        "\"outrider reload\"), then run \"outrider dead-letters retry --all\"";
+        "see \"outrider dead-letters list\", fix the cause, then \"outrider reload\" and "
+        "\"outrider dead-letters retry --all\"";
   } else {
     fault.safety = fmt::format("Such events are kept in topic {} until its retention ends",
                                quote_escaping(letters.topic, '"'));
