@@ -46,8 +46,8 @@ def find_binaries(major=None):
 
     OUTRIDER_PG_BIN and TEST_POSTGRES override the search.
     """
-    if newest_postgres.IS_CHOSEN and major is None:
-        return os.path.join(for_the_user(unstable_postgres.home(newest_postgres.MAJOR)), "bin")
+    if newest_postgres.CHOSEN and major is None:
+        return os.path.join(for_the_user(unstable_postgres.home(newest_postgres.CHOSEN)), "bin")
     override = os.environ.get("OUTRIDER_PG_BIN")
     if override and major is None:
         return override
@@ -117,7 +117,7 @@ class PostgresCluster:
         self._initdb()
         self.knows_plugin_list = self._knows("output_plugin_libraries")
         self.has_wal2json = os.path.exists(
-            os.path.join(os.path.dirname(self.bin_dir), "lib", "wal2json.so"))
+            os.path.join(os.path.dirname(os.path.realpath(self.bin_dir)), "lib", "wal2json.so"))
         self._write_settings(fsync, settings or {})
         self._dead_letters = dead_letters
         if start:
