@@ -89,7 +89,7 @@ const std::vector<Option> kOptions = {
      {.words = {"never", "initial", "only"}, .written = WRITTEN_FLAG(source.names_snapshot)}},
     {PIPELINE_OPTION(source.plugin),
      "Output plugin of the slot. With auto an existing slot keeps its own; a new one takes "
-     "wal2json where the server has and allows it, else pgoutput.",
+     "pgoutput, or wal2json where only that can serve.",
      {.words = {"auto", "wal2json", "pgoutput"}}},
     {PIPELINE_OPTION(source.publication),
      "Name of the publication that pgoutput reads. Not used with wal2json.",

@@ -39,6 +39,7 @@ std::string relay_configuration(const RelaySettings& settings) {
       << "    source:\n"
       << "      dsn: " << yaml_text(dsn) << "\n"
       << "      slot: " << settings.name << "\n"
+      << (settings.has_wal2json ? "      plugin: wal2json\n" : "")
       << "      create_slot: true\n"
       << "      publication: " << settings.name << "\n"
       << "      create_publication: true\n"

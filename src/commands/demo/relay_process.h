@@ -25,6 +25,7 @@ struct RelaySettings {
   std::string topic_prefix;  ///< Before the event type.
   int http_port = 0;
   bool has_receipts = false;
+  bool has_wal2json = false;
 };
 
 /// The configuration file of a relay with these settings.

@@ -20,6 +20,16 @@ void complain(const std::string& what, const Error& error) {
   std::fprintf(stderr, "outrider demo: %s: %s\n", what.c_str(), describe(error).c_str());
 }
 
+/// Only the creation of a slot shows whether a server has and allows a plugin. It loads the plugin
+/// before it waits for open transactions.
+bool can_use_wal2json(Database& database) {
+  if (database.value("SHOW server_encoding").value_or("") != "UTF8") return false;
+  const Result<Rows> tried = database.run(
+      "SET LOCAL lock_timeout = 1; SELECT pg_drop_replication_slot(slot_name) FROM "
+      "pg_create_logical_replication_slot('outrider_' || pg_backend_pid(), 'wal2json', true)");
+  return tried || tried.error().code == "55P03";
+}
+
 }  // namespace
 
 std::vector<std::string> Stage::topics() const {
@@ -95,6 +105,7 @@ Result<> Stage::start_postgres(Report& report) {
     objects_made_ = true;
     OUTRIDER_TRY(remove_database_objects());  // Of a demo that could not clean up.
   }
+  relay_settings_.has_wal2json = can_use_wal2json(*database_);
   const std::string schema = flags_.dsn.empty() ? "public" : kOwnName;
   relay_settings_.table = schema + ".outbox";
   return Shop::create_tables(*database_, schema);

@@ -29,17 +29,6 @@ std::pair<StartPlan, std::optional<Error>> plugin_plan(const DoctorInput& in) {
   return {plan, chosen ? std::nullopt : std::optional(chosen.error())};
 }
 
-/// For a slot that is to be made by hand: whether the server lets wal2json be used may be hidden
-/// from our role, and a publication is there for the other one.
-Plugin plugin_by_hand(const DoctorInput& in) {
-  const Plugin plugin = plugin_plan(in).first.plugin;
-  const ServerFacts& facts = in.known().facts;
-  const bool unsure = in.pipeline.source.plugin == PluginChoice::automatic &&
-                      !in.more.sees_all_settings && !facts.output_plugin_libraries &&
-                      facts.publication;
-  return unsure ? Plugin::pgoutput : plugin;
-}
-
 std::string create_sql(const DoctorInput& in, Plugin plugin) {
   const bool failover =
       in.server.version_num >= kHasFailoverSlots &&
@@ -78,7 +67,7 @@ Outcome slot_exists(const DoctorInput& in) {
   }
   return {Verdict::fail,
           in.slot_name() + " does not exist",
-          {FixKind::sql, create_sql(in, plugin_by_hand(in)),
+          {FixKind::sql, create_sql(in, plugin_plan(in).first.plugin),
            "a new slot sees only what is committed after it was made; if there was one before, see "
            "docs/manual/missing-events.md"}};
 }
@@ -489,7 +478,7 @@ constexpr std::array kOutboxRows = {
 }  // namespace
 
 std::string slot_plugin(const DoctorInput& in) {
-  return in.server.slot ? in.server.slot->plugin : to_string(plugin_by_hand(in));
+  return in.server.slot ? in.server.slot->plugin : to_string(plugin_plan(in).first.plugin);
 }
 
 std::span<const CheckRow> slot_checks() { return kSlotRows; }

@@ -92,10 +92,17 @@ Error with_administrator_hint(Error error, const InitFlags& flags) {
   return error;
 }
 
-/// What run would decide about the slot. Tables that are missing get a layout that suits both
-/// plugins. `plan` names a plugin even where that cannot be used.
-Result<> plan_slot(const PipelineConfig& pipeline, const ServerFacts& facts, StartPlan& plan,
+/// What run would decide about the slot, once init has created the publication or added the tables
+/// that it lacks. Tables that are missing get a layout that suits both plugins. `plan` names a
+/// plugin even where that cannot be used.
+Result<> plan_slot(const PipelineConfig& pipeline, ServerFacts facts, StartPlan& plan,
                    std::optional<Plugin> instead = std::nullopt) {
+  if (!facts.publication) {
+    facts.publication = PublicationFacts{.publishes_insert = true, .via_root = true};
+  }
+  for (const OutboxFacts& table : facts.tables) {
+    for (const auto& member : published_members(table)) facts.published.try_emplace(member.oid);
+  }
   const Case known{facts, pipeline.source, pipeline.outbox, pipeline.route};
   return choose_plugin(known, usable_tables(known), instead, plan);
 }
@@ -145,8 +152,11 @@ std::string patroni_advice(const char* prefix, const PipelineConfig& pipeline,
 }
 
 std::string slot_advice(const char* prefix, const PipelineConfig& pipeline,
-                        const ServerFacts& facts, Plugin plugin, bool creates_slot) {
-  return (facts.slot ? "" : plugin_notice(prefix, pipeline.source, plugin, creates_slot)) +
+                        const ServerFacts& facts, Plugin plugin) {
+  StartPlan plan;
+  static_cast<void>(plan_slot(pipeline, facts, plan));
+  const bool is_unusual = !facts.slot && plugin == Plugin::wal2json;
+  return (is_unusual ? plugin_notice(prefix, pipeline.source, plan.plugin_reason) : "") +
          patroni_advice(prefix, pipeline, facts, plugin);
 }
 
@@ -287,8 +297,7 @@ Result<Prepared> apply(SqlSession& session, const PipelineConfig& pipeline, Init
   return Prepared{
       tenant_migration_text("", pipeline, options) + init_reminder(before, after, pipeline) +
       failover_advice("", session, pipeline, options, facts) +
-      (options.helpers_only ? ""
-                            : slot_advice("", pipeline, facts, plan.plugin, options.create_slot))};
+      (options.helpers_only ? "" : slot_advice("", pipeline, facts, plan.plugin))};
 }
 
 /// A new slot also misses the rows that commit during its creation, so they are counted afterwards.
@@ -411,7 +420,7 @@ Result<Prepared> show_whole(SqlSession& session, const PipelineConfig& pipeline,
   options.plugin = plugin_for_script(pipeline, facts);
   return show(pipeline, options, &session, facts, flags,
               failover_advice(prefix, session, pipeline, options, facts) +
-                  slot_advice(prefix, pipeline, facts, options.plugin, options.create_slot));
+                  slot_advice(prefix, pipeline, facts, options.plugin));
 }
 
 /// Not even a script is printed, since it would change what the owner reads.
@@ -430,8 +439,7 @@ Result<Prepared> prepare(const InitTarget& target, InitOptions options, const In
   if (target.conninfo.empty() && !flags.apply) {
     if (options.all_tables) OUTRIDER_TRY(check_all_tables(pipeline.source, {}));
     options.receipts = plan_receipts(pipeline, options);
-    const std::string advice = slot_advice(prefix_of(flags), pipeline, {}, options.plugin, true);
-    return show(pipeline, options, nullptr, {}, flags, options.helpers_only ? "" : advice);
+    return show(pipeline, options, nullptr, {}, flags);
   }
   OUTRIDER_TRY(const std::unique_ptr<SqlSession> session, open_session(target, flags));
   ServerFacts facts;
@@ -447,7 +455,12 @@ Result<Prepared> prepare(const InitTarget& target, InitOptions options, const In
   if (options.all_tables) OUTRIDER_TRY(check_all_tables(pipeline.source, facts));
   options.all_tables = options.all_tables || has_all_tables_publication(facts);
   // The plugin is chosen as the relay would choose it once the publication is there.
-  if (options.all_tables) facts.publication = PublicationFacts{.all_tables = true};
+  if (options.all_tables) {
+    facts.publication =
+        PublicationFacts{.all_tables = true, .publishes_insert = true, .via_root = true};
+  }
+  const Case known{facts, pipeline.source, pipeline.outbox, pipeline.route};
+  options.has_generated = publishes_generated(known, usable_tables(known));
   if (options.helpers_only) {
     // Without a file, nothing says what the pipelines take.
     if (flags.has_file) {

@@ -125,22 +125,14 @@ std::string receipts_notice(std::string_view prefix, const ReceiptPlan& plan) {
   return notice.text();
 }
 
-std::string plugin_notice(std::string_view prefix, const SourceConfig& source, Plugin plugin,
-                          bool creates_slot) {
+std::string plugin_notice(std::string_view prefix, const SourceConfig& source,
+                          const std::string& reason) {
   if (source.plugin != PluginChoice::automatic || source.mode != SourceMode::wal) return {};
-  const bool by_init = creates_slot && source.snapshot == SnapshotMode::never;
-  std::string words =
-      by_init ? fmt::format("source.plugin is auto, and init chose {} for slot {}.",
-                            to_string(plugin), source.slot)
-              : "source.plugin is auto, so the command that creates the slot chooses, and prefers "
-                "wal2json where that can be used.";
-  if (plugin == Plugin::wal2json || !by_init) {
-    words +=
-        " With wal2json a bulk job on any table of this database holds all events back while the "
-        "server decodes that job from disk; none is lost. If you run such jobs, set source.plugin: "
-        "pgoutput. If the slot exists already, first " +
-        std::string(kChangePluginHint) + ".";
-  }
+  const std::string words = fmt::format(
+      "Slot {} gets wal2json, because pgoutput cannot serve: {}. With wal2json a bulk job on any "
+      "table of this database holds all events back while the server decodes that job from disk; "
+      "none is lost. To change the plugin later, {}.",
+      source.slot, reason, kChangePluginHint);
   Notice notice(prefix);
   notice.say("Plugin", words);
   return notice.text();

@@ -18,9 +18,9 @@ namespace outrider {
 std::string init_notice(std::string_view prefix, const Neighbours* neighbours,
                         const PipelineConfig& pipeline, const std::vector<InitStatement>& adding);
 
-/// Names the plugin that `source.plugin: auto` gives a new slot, and what that costs.
-std::string plugin_notice(std::string_view prefix, const SourceConfig& source, Plugin plugin,
-                          bool creates_slot);
+/// Says why `source.plugin: auto` gives a new slot wal2json, and what that costs.
+std::string plugin_notice(std::string_view prefix, const SourceConfig& source,
+                          const std::string& reason);
 
 /// Returns what is left to do for subscribers and backups after init; empty if nothing is.
 std::string init_reminder(const Neighbours& before, const Neighbours& after,

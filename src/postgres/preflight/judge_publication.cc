@@ -19,19 +19,11 @@ std::string alter(const Case& known) {
   return "ALTER PUBLICATION " + quote_identifier(known.source.publication);
 }
 
-bool uses_generated(const std::vector<OutboxTable>& tables) {
-  return std::any_of(tables.begin(), tables.end(), [](const OutboxTable& table) {
-    return std::any_of(
-        table.used_columns.begin(), table.used_columns.end(),
-        [&](const Column& column) { return table.facts->generated.count(column.name) > 0; });
-  });
-}
-
 /// One statement, so that the publication never exists without its tables.
 std::string creation(const Case& known, const std::vector<OutboxTable>& tables) {
   const TableRule& rule = known.facts.rule;
   const std::string& name = known.source.publication;
-  std::string sql = create_publication_sql(name, rule.names(), uses_generated(tables));
+  std::string sql = create_publication_sql(name, rule.names(), publishes_generated(known, tables));
   if (!rule.has_patterns()) return sql;
   const std::string body = "BEGIN " + sql + ";\n" + publish_matches_plpgsql(rule, name) + "END";
   return "DO " + quote_literal(body);
@@ -223,6 +215,15 @@ Result<> check_carries_every_row(const Case& known, const std::vector<OutboxTabl
 }
 
 }  // namespace
+
+bool publishes_generated(const Case& known, const std::vector<OutboxTable>& tables) {
+  const auto uses_generated = [](const OutboxTable& table) {
+    return std::any_of(
+        table.used_columns.begin(), table.used_columns.end(),
+        [&](const Column& column) { return table.facts->generated.count(column.name) > 0; });
+  };
+  return known.facts.version_num >= 180000 && std::ranges::any_of(tables, uses_generated);
+}
 
 std::vector<PartitionFacts> published_members(const OutboxFacts& table) {
   std::vector<PartitionFacts> members = {{table.name, table.kind, table.persistence, table.oid}};

@@ -305,13 +305,14 @@ Result<> check_slot(const Case& known) {
     OUTRIDER_TRY(check_new_failover_slot(known.facts));
   }
   if (!makes_slot(known.source)) {
-    const char* plugin = known.source.plugin == PluginChoice::wal2json ? "wal2json" : "pgoutput";
+    StartPlan plan;
+    static_cast<void>(choose_plugin(known, usable_tables(known), std::nullopt, plan));
     return fail(ErrorKind::configuration,
                 "replication slot \"" + known.source.slot + "\" does not exist",
                 other_slots_hint(known.facts.logical_slots) +
                     "set source.create_slot: true, run outrider init --apply, or run SELECT "
                     "pg_create_logical_replication_slot(" +
-                    quote_literal(known.source.slot) + ", '" + plugin +
+                    quote_literal(known.source.slot) + ", '" + to_string(plan.plugin) +
                     "'); a new slot sees only what is committed after it was made, so after an "
                     "upgrade or a restore see outrider adopt and outrider repair first, and after "
                     "polling run outrider change-over --to wal instead");

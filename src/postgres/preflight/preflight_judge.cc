@@ -18,28 +18,6 @@ bool lists(const std::string& setting, const char* library) {
   return std::find(names.begin(), names.end(), library) != names.end();
 }
 
-/// A new slot under `automatic`: wal2json where it is (or may be) there and can carry the tables.
-void choose_automatically(const Case& known, const std::vector<OutboxTable>& tables,
-                          StartPlan& plan) {
-  const auto& libraries = known.facts.output_plugin_libraries;
-  plan.plugin = Plugin::pgoutput;
-  if (std::ranges::any_of(tables, is_partitioned)) {
-    plan.plugin_reason = "an outbox table is partitioned";
-  } else if (known.facts.rule.has_patterns() && known.facts.publication &&
-             known.facts.publication->all_tables) {
-    plan.plugin_reason = "the publication has every table that may come to match";
-  } else if (const auto obstacle = plugin_obstacle(known, tables, Plugin::wal2json)) {
-    plan.plugin_reason = obstacle->message;
-  } else if (libraries && !lists(*libraries, "wal2json")) {
-    plan.plugin_reason = "output_plugin_libraries does not list wal2json";
-  } else {
-    plan.plugin = Plugin::wal2json;
-    plan.plugin_reason = libraries ? "output_plugin_libraries lists it"
-                                   : "preferred, with pgoutput if the server does not have it";
-    plan.fallback_plugin = Plugin::pgoutput;
-  }
-}
-
 Result<> check_allowed(const Case& known, Plugin plugin) {
   const auto& libraries = known.facts.output_plugin_libraries;
   if (!libraries || lists(*libraries, to_string(plugin))) {
@@ -54,6 +32,44 @@ Result<> check_allowed(const Case& known, Plugin plugin) {
               std::string("output plugin \"") + to_string(plugin) +
                   "\" is not allowed by output_plugin_libraries (" + *libraries + ")",
               hint, "42501");
+}
+
+/// Why a new pgoutput slot would not bring every table's rows, given the publication as it is or
+/// as the relay may create it.
+std::optional<Error> publication_obstacle(const Case& known,
+                                          const std::vector<OutboxTable>& tables) {
+  StartPlan unused;
+  if (Result<> fits = check_publication(known, tables, unused); !fits) return fits.error();
+  for (const OutboxTable& table : tables) {
+    if (auto obstacle = match_obstacle(known, table, Plugin::pgoutput)) return obstacle;
+  }
+  return std::nullopt;
+}
+
+std::optional<Error> unusable(const Case& known, const std::vector<OutboxTable>& tables,
+                              Plugin plugin) {
+  if (Result<> allowed = check_allowed(known, plugin); !allowed) return allowed.error();
+  return plugin_obstacle(known, tables, plugin);
+}
+
+/// A new slot under `automatic` gets pgoutput, unless only wal2json can serve. If neither can,
+/// pgoutput's fault is the one to report.
+void choose_automatically(const Case& known, const std::vector<OutboxTable>& tables,
+                          StartPlan& plan) {
+  plan.plugin = Plugin::pgoutput;
+  plan.plugin_reason = "source.plugin is auto";
+  if (unusable(known, tables, Plugin::wal2json)) return;
+  std::optional<Error> obstacle = unusable(known, tables, Plugin::pgoutput);
+  // For a partitioned outbox wal2json sends every table, so the publication is better mended.
+  if (!obstacle && std::ranges::none_of(tables, is_partitioned)) {
+    obstacle = publication_obstacle(known, tables);
+  }
+  if (!obstacle) return;
+  plan.plugin = Plugin::wal2json;
+  plan.plugin_reason = obstacle->message;
+  if (!unusable(known, listed_tables(known, tables), Plugin::pgoutput)) {
+    plan.fallback_plugin = Plugin::pgoutput;
+  }
 }
 
 /// An empty part of a name stands for any, as in TableRule::scopes().

@@ -97,6 +97,9 @@ Result<> check_publication(const Case& known, const std::vector<OutboxTable>& ta
 /// Whether the publication, which exists, carries every row of a table that matches a pattern.
 Result<> check_match_published(const Case& known, const OutboxTable& table);
 
+/// Whether a new publication is to carry generated columns: an event needs one, and the server can.
+bool publishes_generated(const Case& known, const std::vector<OutboxTable>& tables);
+
 /// The table and its inheritance children, which unlike partitions are published one by one.
 std::vector<PartitionFacts> published_members(const OutboxFacts& table);
 

@@ -214,6 +214,14 @@ Result<> SlotOpener::judge_preflight(Now now) {
 // Under `recreate` the gap grows until there is a slot, so the lost one's plugin is only preferred.
 Result<StartPlan> SlotOpener::plan_start() const {
   Result<StartPlan> plan = preflight_->judge();
+  // A dry run makes no publication, which wal2json does without.
+  if (settings_.dry_run && source_.plugin == PluginChoice::automatic && plan && plan->create_slot &&
+      !plan->statements.empty()) {
+    if (Result<StartPlan> other = preflight_->judge(Plugin::wal2json)) {
+      other->fallback_plugin = Plugin::pgoutput;
+      return other;
+    }
+  }
   if (!lost_.value_or(model_).chooses_plugin(source_)) return plan;
   if (plan) plan->plugin_reason = "the lost slot had this plugin";
   if (lost_ || !model_.has_wal2json()) return plan;
@@ -651,7 +659,7 @@ Result<> SlotOpener::on_slot_refused(const ServerError& error, Now now) {
     return fail(explain(error));
   }
   settings_.note({LogLevel::warn,
-                  "the server does not have or allow the preferred output plugin",
+                  "the server does not have or allow the output plugin",
                   {{"plugin", to_string(slot_.plan.plugin)},
                    {"instead", to_string(*fallback)},
                    {"error", error.message}}});

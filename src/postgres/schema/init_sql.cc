@@ -398,11 +398,12 @@ std::string unpublished_children(const std::string& publication, const Qualified
 }
 
 // CREATE PUBLICATION for the first run, ADD TABLE for a table that joined the configuration since.
-InitStatement create_publication(const SourceConfig& source, const TableRule& rule) {
+InitStatement create_publication(const SourceConfig& source, const TableRule& rule,
+                                 bool generated) {
   const std::vector<QualifiedName>& tables = rule.names();
   const std::string name = quote_literal(source.publication);
   std::string body = if_missing("SELECT FROM pg_catalog.pg_publication WHERE pubname = " + name,
-                                create_publication_sql(source.publication, tables, false));
+                                create_publication_sql(source.publication, tables, generated));
   std::string present = "SELECT 1 FROM pg_catalog.pg_publication WHERE pubname = " + name;
   for (const QualifiedName& table : tables) {
     const std::string member = "FROM pg_catalog.pg_publication_tables WHERE pubname = " + name +
@@ -538,7 +539,7 @@ Result<std::vector<InitStatement>> init_statements(const PipelineConfig& pipelin
   if (options.wants("publication", streams)) {
     statements.push_back(options.all_tables && suits_all_tables(pipeline)
                              ? all_tables_statement(pipeline.source)
-                             : create_publication(pipeline.source, rule));
+                             : create_publication(pipeline.source, rule, options.has_generated));
   }
   if (options.wants("event_trigger", streams && options.event_trigger) && !rule.empty()) {
     const MatchGrant grant{options.role, join(relay_privileges(pipeline, options), ", ")};

@@ -44,6 +44,7 @@ struct InitOptions {
   bool create_tables = true;            ///< Outbox tables that are missing, in the default layout.
   bool create_slot = true;
   bool event_trigger = false;
+  bool has_generated = false;  ///< A new publication carries generated columns.
   bool all_tables = false;    ///< For pipelines with a pattern (init_all_tables.h).
   HelperNames helpers = {};   ///< Files of sql/ to install too (init_helpers.h).
   bool helpers_only = false;  ///< Those and nothing else.

@@ -114,6 +114,8 @@ def test_init_makes_the_slot_with_pgoutput_where_wal2json_is_allowed_and_not_the
     without_wal2json = 18 if postgres_majors.INSTALLED == 17 else 17
     with MajorCluster(without_wal2json, settings={"output_plugin_libraries": "pgoutput, wal2json"},
                       dead_letters=False) as cluster:
+        # This publication makes init try wal2json.
+        cluster.query("CREATE PUBLICATION outrider WITH (publish = 'update')")
         done = subprocess.run([binary(), "init", "--apply", "--dsn", cluster.dsn("postgres")],
                               env=environment(), capture_output=True, text=True, check=False)
         assert done.returncode == 0, done.stdout + done.stderr

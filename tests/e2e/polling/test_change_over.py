@@ -178,4 +178,4 @@ def test_init_claims_no_plugin_for_a_slot_that_it_leaves_to_the_change_over(r, f
     r.relay = r.another_relay()
     told = outrider("init", "-c", r.relay.config_path, "--role", "", *flags).stdout
     assert "its slot is left to outrider change-over" in told
-    assert "init chose" not in told and "the command that creates the slot" in told
+    assert "pg_create_logical_replication_slot" not in told and "Plugin:" not in told

@@ -12,6 +12,7 @@ from support.rigs.neighbours import outrider
 from support.rigs.rig import Rig
 from support.rigs.tenants import Tenants
 from support.rigs.verify import command, run
+from support.servers import newest_postgres
 from support.servers.postgres_majors import MajorCluster, Standby
 
 
@@ -142,21 +143,20 @@ def test_doctor_tells_that_the_triggers_owner_has_lost_its_rights(cluster, kafka
         r.start().expect([1])
 
 
-@pytest.mark.parametrize(
-    "layout", [COLUMNS, f"{COLUMNS} PARTITION BY LIST (part)"], ids=["wal2json", "pgoutput"]
-)
-def test_init_names_the_plugin_that_it_chose_and_what_that_costs(cluster, kafka, layout):
+@pytest.mark.parametrize("plugin", ["pgoutput", "wal2json"])
+def test_init_names_the_plugin_that_it_chose_and_what_that_costs(cluster, kafka, plugin):
+    newest_postgres.skip_without(plugin)
     with contextlib.closing(Rig(cluster, kafka, table=None, plugin="auto")) as r:
-        r.sql(f"CREATE TABLE outbox {layout}")
+        r.sql(f"CREATE TABLE outbox {COLUMNS}")
+        if plugin == "wal2json":
+            r.sql(f"CREATE PUBLICATION {r.slot} FOR TABLE outbox WITH (publish = 'update')")
         r.relay.write_config()
         words = ["init", "-c", r.relay.config_path, "--role", r.slot]
         script, applied = (outrider(*words, *flags).stdout for flags in ([], ["--apply"]))
-        ((plugin,),) = r.sql(
-            "SELECT plugin FROM pg_replication_slots WHERE database = %s", (r.dbname,)
-        )
+        assert r.slot_state()["plugin"] == plugin and f"'{r.slot}', '{plugin}'" in script
         applied = " ".join(applied.split())
-        assert f"chose {plugin}" in applied and "-- Plugin: " in script
-        assert ("bulk job" in applied) == (plugin == "wal2json") == (layout == COLUMNS)
+        told = ["-- Plugin: " in script, "bulk job" in applied, "not publish inserts" in applied]
+        assert told == [plugin == "wal2json"] * 3
 
 
 def test_verify_advises_to_send_rows_from_before_the_table_was_published(cluster, kafka):

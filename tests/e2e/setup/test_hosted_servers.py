@@ -111,13 +111,16 @@ def test_init_chooses_the_plugin_as_run_does(server, kafka, consumer, unique, en
 def test_init_falls_back_where_the_role_cannot_see_that_wal2json_is_refused(server, name):
     if not server.knows_plugin_list:
         pytest.skip("this PostgreSQL minor release has no output_plugin_libraries")
+    # This publication makes init try wal2json.
+    server.query("CREATE PUBLICATION outrider WITH (publish = 'update')", dbname=name)
+    server.query("ALTER PUBLICATION outrider OWNER TO admin", dbname=name)
     server.set("output_plugin_libraries", "pgoutput")
     try:
         dsn = server.dsn(name, "admin")
         done = outrider("init", "--dsn", dsn, "--apply", "--role", "", "--slot", name)
     finally:
         server.set("output_plugin_libraries", None)
-    assert done.returncode == 0, done.stderr
+    assert done.returncode == 0 and "the slot is made with pgoutput" in done.stdout, done.stderr
     assert server.slot(name)["plugin"] == "pgoutput"
 
 

@@ -95,8 +95,9 @@ def test_sign_ups_in_one_schema_do_not_deadlock(make):
 def test_a_publication_of_all_tables_from_init_to_teardown(make, trigger):
     r = make(Unwatched, SEATS, trigger=trigger, plugin="auto")
     told = " ".join(r.told.split())
-    for price in ("superuser", "reach the relay", "suspends streaming", "chose pgoutput"):
+    for price in ("superuser", "reach the relay", "suspends streaming"):
         assert price in told
+    assert r.slot_state()["plugin"] == "pgoutput"
     assert "ALTER PUBLICATION" not in told
     again = as_admin(
         r, "init", "--apply", "--role", r.role, *["--no-event-trigger"] * (not trigger)

@@ -25,42 +25,58 @@ StartPlan plan_of(FakeSetup& setup, std::optional<Plugin> instead = std::nullopt
   return plan ? *plan : StartPlan{};
 }
 
-TEST(PreflightPlan, TriesWal2jsonFirstAndFallsBackToPgoutput) {
+TEST(PreflightPlan, TakesPgoutputForANewSlot) {
   FakeSetup setup;
-  const StartPlan first = plan_of(setup);
-  EXPECT_EQ(first.plugin, Plugin::wal2json);
-  EXPECT_EQ(first.fallback_plugin, Plugin::pgoutput);
-  EXPECT_TRUE(first.create_slot);
-  EXPECT_THAT(first.statements, IsEmpty());
-
-  const StartPlan second = plan_of(setup, first.fallback_plugin);
-  EXPECT_EQ(second.plugin, Plugin::pgoutput);
-  EXPECT_FALSE(second.fallback_plugin.has_value());
-  EXPECT_THAT(second.statements, ElementsAre(HasSubstr("CREATE PUBLICATION orders_pub")));
-}
-
-TEST(PreflightPlan, TakesPgoutputWhereTheListOfPluginsLacksWal2json) {
-  FakeSetup setup;
-  setup.catalog.server["output_plugin_libraries"] = "pgoutput, test_decoding";
+  const StartPlan plan = plan_of(setup);
+  EXPECT_EQ(plan.plugin, Plugin::pgoutput);
+  EXPECT_TRUE(plan.create_slot);
+  EXPECT_FALSE(plan.fallback_plugin.has_value());
+  EXPECT_THAT(plan.statements, ElementsAre(HasSubstr("CREATE PUBLICATION orders_pub")));
+  setup.source.create_publication = false;
+  setup.catalog.have_publication();
   EXPECT_EQ(plan_of(setup).plugin, Plugin::pgoutput);
-  setup.catalog.server["output_plugin_libraries"] = "pgoutput, \"wal2json\"";
-  EXPECT_EQ(plan_of(setup).plugin, Plugin::wal2json);
 }
 
-TEST(PreflightPlan, TakesPgoutputForWhatWal2jsonCannotCarry) {
+TEST(PreflightPlan, TakesWal2jsonWhereNoPublicationMayBeMade) {
+  FakeSetup setup;
+  setup.source.create_publication = false;
+  const StartPlan plan = plan_of(setup);
+  EXPECT_EQ(plan.plugin, Plugin::wal2json);
+  EXPECT_THAT(plan.plugin_reason, HasSubstr("does not exist"));
+  EXPECT_THAT(plan.statements, IsEmpty());
+  EXPECT_EQ(plan.fallback_plugin, Plugin::pgoutput) << "whose error has the remedy";
+}
+
+TEST(PreflightPlan, TakesWal2jsonWhereTheListOfPluginsLacksPgoutput) {
+  FakeSetup setup;
+  setup.catalog.server["output_plugin_libraries"] = "test_decoding, \"wal2json\"";
+  EXPECT_EQ(plan_of(setup).plugin, Plugin::wal2json);
+  setup.catalog.server["output_plugin_libraries"] = "pgoutput, \"wal2json\"";
+  EXPECT_EQ(plan_of(setup).plugin, Plugin::pgoutput);
+}
+
+TEST(PreflightPlan, AsksForAPublicationWhereWal2jsonCannotServeEither) {
+  const auto asks_for_publication = [](FakeSetup& setup) {
+    setup.source.create_publication = false;
+    const Result<StartPlan> plan = setup.judge();
+    return !plan && plan.error().message.starts_with("publication");
+  };
   for (const std::uint32_t type : {kFloat4Oid, kFloat8Oid, kNumericOid}) {
     FakeSetup setup;
     setup.catalog.tables[0].columns.push_back({"weight", type});
-    EXPECT_EQ(plan_of(setup).plugin, Plugin::wal2json) << "the column is not used";
+    EXPECT_FALSE(asks_for_publication(setup)) << "the column is not used";
     setup.outbox.headers = {{"weight", ""}};
-    EXPECT_EQ(plan_of(setup).plugin, Plugin::pgoutput);
+    EXPECT_TRUE(asks_for_publication(setup));
   }
   FakeSetup latin;
   latin.catalog.server["encoding"] = "LATIN1";
-  EXPECT_EQ(plan_of(latin).plugin, Plugin::pgoutput);
+  EXPECT_TRUE(asks_for_publication(latin));
   FakeSetup partitioned;
   partitioned.catalog.tables[0].kind = "p";
-  EXPECT_EQ(plan_of(partitioned).plugin, Plugin::pgoutput);
+  EXPECT_TRUE(asks_for_publication(partitioned));
+  FakeSetup refused;
+  refused.catalog.server["output_plugin_libraries"] = "pgoutput, test_decoding";
+  EXPECT_TRUE(asks_for_publication(refused));
 }
 
 TEST(PreflightPlan, KeepsThePluginOfAnExistingSlot) {
@@ -101,6 +117,7 @@ TEST(PreflightPlan, AsksPgoutputForThePublicationAsAQuotedIdentifier) {
 
 TEST(PreflightPlan, AsksForMessagesOnlyWhereTheyAreEvents) {
   FakeSetup setup;
+  setup.source.plugin = PluginChoice::wal2json;
   setup.outbox.messages.prefixes = {"outrider", "shop"};
   EXPECT_THAT(plan_of(setup).plugin_options, Contains(Pair("add-msg-prefixes", "outrider,shop")));
   setup.source.plugin = PluginChoice::pgoutput;
@@ -112,7 +129,7 @@ TEST(PreflightPlan, NeedsNoTableWhereEventsAreMessages) {
   setup.outbox.tables.clear();
   EXPECT_THAT(describe(setup.judge().error()), HasSubstr("outbox.messages.prefixes"));
   setup.outbox.messages.prefixes = {"outrider"};
-  const StartPlan wal2json = plan_of(setup);
+  const StartPlan wal2json = plan_of(setup, Plugin::wal2json);
   EXPECT_THAT(wal2json.plugin_options, Contains(Pair("actions", "")));
   EXPECT_THAT(wal2json.plugin_options, Not(Contains(Pair("add-tables", _))));
   EXPECT_THAT(plan_of(setup, Plugin::pgoutput).statements,
@@ -122,6 +139,7 @@ TEST(PreflightPlan, NeedsNoTableWhereEventsAreMessages) {
 
 TEST(PreflightPlan, EscapesOddTableNamesForWal2json) {
   FakeSetup setup;
+  setup.source.plugin = PluginChoice::wal2json;
   setup.catalog.tables[0].schema = "a.b";
   setup.catalog.tables[0].name = "Out,Box*Q \"q'";
   setup.outbox.tables = {"\"a.b\".\"Out,Box*Q \"\"q'\""};

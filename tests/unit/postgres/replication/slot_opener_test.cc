@@ -202,6 +202,7 @@ TEST(SlotOpenerCutConnection, PublicationAndSlotAreCreatedOnceAndInOrder) {
 TEST(SlotOpenerCutConnection, AMissingPluginIsReplacedByTheOther) {
   const auto statements = for_each_cut([](FakePostgres& server) {
     OpenerRig rig(server);
+    rig.history.model.kind = "wal2json";
     rig.has_wal2json = false;
     const Result<OpenedSlot> slot = rig.open();
     ASSERT_TRUE(slot) << slot.error().message;
