@@ -54,7 +54,10 @@ std::optional<Outcome> cost_of_empty_transactions(const DoctorInput& in) {
   const Trouble notice =
       counts ? empty_transactions_notice(*counts, in.server.version_num) : std::nullopt;
   if (!notice) return std::nullopt;
-  const std::string found = (of_relay ? "" : "by the server's statistics, ") + notice->message;
+  const std::string found =
+      of_relay ? notice->message
+               : "by the server's statistics, " + notice->message +
+                     " (wal2json 2.7 may leave them out, which only a running relay can tell)";
   // Doctor warns only if the user can change the plugin and would gain by it.
   if (in.server.version_num < kSkipsEmptyTransactions) return passed(found + "; " + notice->hint);
   const Case known = in.known();

@@ -25,6 +25,19 @@ SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()
   floor(date_part('epoch', statement_timestamp()) * 1000)::int8 AS time_ms
 FROM pg_current_snapshot() s)";
 
+// The reference to p makes this run after the position was read. It finds the marks that an
+// unfinished transaction leaves when it renames, moves or replaces an outbox table or its schema,
+// or gives the table its first partition or child. A further one leaves no mark on these rows.
+constexpr char kWithMarks[] = R"(
+SELECT p.*, m.* FROM ({} OFFSET 0) p, LATERAL (
+  SELECT string_agg(concat_ws(',', n.xmax, c.xmax), ',') AS marks,
+    bool_or(c.relhassubclass) AS may_have_children
+  FROM ({}) t,
+    LATERAL (SELECT oid, xmax FROM pg_namespace WHERE nspname = schema_name OFFSET 0) n,
+    LATERAL (SELECT xmax, relhassubclass FROM pg_class
+             WHERE relnamespace = n.oid AND relname = table_name OFFSET 0) c
+  WHERE p.lsn IS NOT NULL) m)";
+
 constexpr char kMembersDigest[] = R"(concat(' ', (
 SELECT sum((SELECT sum(hashtextextended(concat_ws(' ', m.oid, m.xmin,
               (SELECT xmin FROM pg_namespace WHERE oid = m.relnamespace)), 0))
@@ -97,7 +110,7 @@ FROM outrider_ddl.history({0}, t.schema_name, t.table_name, {1}, {2})))";
 // Only index look-ups are allowed, so that the cost follows the outboxes and not the whole catalog.
 constexpr char kLook[] = R"({resume}SET LOCAL search_path = pg_catalog;
 SET LOCAL enable_seqscan = off; SET LOCAL enable_hashjoin = off; SET LOCAL enable_mergejoin = off;
-SELECT w.lsn, w.snapshot, w.oldest_xid, w.next_xid, w.digest, w.time_ms, slot.*, f.*,
+SELECT w.lsn, w.snapshot, w.oldest_xid, w.next_xid, w.digest, w.time_ms, {marks}slot.*, f.*,
   ceil(date_part('epoch', clock_timestamp()) * 1000)::int8 AS now_ms,
   CASE WHEN {asks_for_server_run} AND NOT pg_is_in_recovery() THEN
     (SELECT (date_part('epoch', greatest(pg_postmaster_start_time(), stats_reset)) * 1e6)::int8
@@ -147,11 +160,12 @@ std::string tied_by(const char* catalog, const char* oid, const char* to = "dept
 
 /// `since`: the expression for the snapshot after which the log has no new entries.
 std::string position_sql(const CatalogQuestion& question, const char* since) {
-  return fmt::format(kPosition, kNextXidSql,
-                     question.trusts_log()
-                         ? fmt::format("outrider_ddl.version({})", since)
-                         : fmt::format(kMembersDigest, table_tree_sql("c.oid"),
-                                       outbox_tables_sql(question.rule)));
+  const std::string tables = outbox_tables_sql(question.rule);
+  const std::string position = fmt::format(
+      kPosition, kNextXidSql,
+      question.trusts_log() ? fmt::format("outrider_ddl.version({})", since)
+                            : fmt::format(kMembersDigest, table_tree_sql("c.oid"), tables));
+  return question.asks_for_marks ? fmt::format(kWithMarks, position, tables) : position;
 }
 
 /// A row without a schema stands for the patterns themselves, so a look never comes back empty. The
@@ -173,6 +187,13 @@ UNION SELECT '', CASE WHEN {3} THEN '' ELSE '?' END, false, {1})";
 /// Of a 32-bit xid, or of a 64-bit one with its epoch cut off.
 std::uint32_t xid_of(std::string_view text) {
   return static_cast<std::uint32_t>(parse_number<std::uint64_t>(text).value_or(0));
+}
+
+/// A transaction marks the rows that it changes or deletes with its xid.
+bool has_unfinished_mark(std::string_view xmaxes, std::uint32_t oldest_xid) {
+  return std::ranges::any_of(split_at(xmaxes, ','), [oldest_xid](std::string_view xmax) {
+    return xid_of(xmax) != 0 && !xid_precedes(xid_of(xmax), oldest_xid);
+  });
 }
 
 Lsn lsn_of(std::string_view text) { return Lsn::parse(text).value_or(Lsn()); }
@@ -303,6 +324,7 @@ std::string catalog_statement(const CatalogQuestion& question, std::string_view 
   return fmt::format(
       kLook, arg("resume", reads_log && question.resume_log ? resume : ""), arg("slot", slot),
       arg("position", position_sql(question, "s")), arg("asks_for_slot", question.asks_for_slot),
+      arg("marks", question.asks_for_marks ? "w.marks, w.may_have_children, " : ""),
       arg("asks_for_server_run", question.asks_for_server_run),
       arg("trigger", kEventTriggerRow), arg("is_converted", kEventTriggerIsConverted),
       arg("filter", since_15 ? "pr.prqual" : "NULL"), arg("list", since_15 ? "pr.prattrs" : "NULL"),
@@ -325,6 +347,9 @@ CatalogFacts take_probe(const QueryResult& rows) {
   facts.lsn = lsn_of(rows.text(0, "lsn"));
   facts.time_ms = rows.number(0, "time_ms").value_or(0);
   facts.oldest_xid = xid_of(rows.text(0, "oldest_xid"));
+  facts.vouches_for_filter = std::ranges::count(rows.columns, "marks") > 0 &&
+                             !rows.is_true(0, "may_have_children") &&
+                             !has_unfinished_mark(rows.text(0, "marks"), facts.oldest_xid);
   return facts;
 }
 
@@ -344,16 +369,11 @@ CatalogFacts take_catalog(const QueryResult& rows) {
                        flag("puballtables"),
                        flag("pubinsert"),
                        flag("pubviaroot")};
-  // A transaction marks the rows that it changes or deletes with its xid.
-  const auto is_unfinished = [&facts](std::string_view xmax) {
-    return xid_of(xmax) != 0 && !xid_precedes(xid_of(xmax), facts.oldest_xid);
-  };
   CatalogCheckpoint& checkpoint = facts.checkpoint;
   for (std::size_t row = 0; row < rows.rows.size(); ++row) {
     const CatalogTable& table = (rows.text(row, "listed") == "t" ? facts.tables : facts.matches)
                                     .emplace_back(take_table(rows, row));
-    const std::string xmaxes = rows.text(row, "xmaxes");
-    facts.settled = facts.settled && std::ranges::none_of(split_at(xmaxes, ','), is_unfinished);
+    if (has_unfinished_mark(rows.text(row, "xmaxes"), facts.oldest_xid)) facts.settled = false;
     checkpoint.traces.insert(table.traces.begin(), table.traces.end());
     const std::optional<Lsn> since = Lsn::parse(rows.text(row, "recorded_since"));
     const bool all_recorded = since && (row == 0 || checkpoint.recorded_since.is_valid());

@@ -104,6 +104,9 @@ struct CatalogFacts {
   std::string server_run;  ///< See TraceKind::server_run. Empty if not asked, and on a standby.
   /// Nobody was changing any of these rows: a change not seen here was committed after `lsn`.
   bool settled = true;
+  /// Whatever outdates wal2json's list of the outbox tables, and was committed before `lsn`, is
+  /// seen here. False unless the question asks for marks.
+  bool vouches_for_filter = false;
   CatalogPublication publication;
   std::vector<CatalogTable> tables;   ///< Those that are listed by name.
   std::vector<CatalogTable> matches;  ///< Of patterns, with those that the log says were once.
@@ -125,6 +128,7 @@ struct CatalogQuestion {
   bool resume_log = false;  ///< Start the log again if it is out of date.
   bool asks_for_slot = false;
   bool asks_for_server_run = false;
+  bool asks_for_marks = false;  ///< Only for a rule without patterns.
   std::vector<std::string> known_oids = {};  ///< As many as the rule lists tables, or none.
   std::vector<std::string> suspects = {};    ///< The OIDs of the tables in doubt.
 
@@ -146,7 +150,7 @@ CatalogFacts take_catalog(const QueryResult& rows);
 /// A cheaper statement for `lsn`, `oldest_xid`, `snapshot` and `digest`. It refers to an outer
 /// column `since`: the snapshot of the last look, or of a probe that found the same digest.
 std::string catalog_probe(const CatalogQuestion& question);
-/// Fills these four fields, and `time_ms`.
+/// Fills these four fields, `time_ms` and `vouches_for_filter`.
 CatalogFacts take_probe(const QueryResult& rows);
 
 }  // namespace outrider

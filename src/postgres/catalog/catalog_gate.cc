@@ -38,16 +38,28 @@ bool CatalogGate::admits_later(std::uint32_t xid) {
   return sees(xid);
 }
 
+Lsn CatalogGate::admit_position(Lsn position) {
+  check_.wanted_position = std::max(check_.wanted_position, position);
+  return std::min(position, checked_until());
+}
+
+bool CatalogGate::admits_message(Lsn position, MonoTime now) {
+  if (position <= checked_until()) return true;
+  if (std::exchange(check_.waiting_position, position) != position) waiting_since_ = now;
+  return false;
+}
+
 std::optional<MonoTime> CatalogGate::waiting_since() const {
-  return check_.waiting ? std::optional(waiting_since_) : std::nullopt;
+  return blocks() ? std::optional(waiting_since_) : std::nullopt;
 }
 
 // Back off while a streamed transaction is not yet visible to catalog queries. That can last long:
 // a commit that waits for a synchronous standby is already in the stream, but still invisible.
 std::optional<MonoTime> CatalogGate::deadline() const {
-  if (check_.waiting)
+  if (blocks())
     return asked_ + std::max<MonoTime::duration>(pause_, (asked_ - waiting_since_) / 4);
-  return check_.wanted ? std::optional(asked_ + long_pause_) : std::nullopt;
+  const bool is_wanted = check_.wanted || check_.wanted_position > checked_until();
+  return is_wanted ? std::optional(asked_ + long_pause_) : std::nullopt;
 }
 
 std::string CatalogGate::ask(const std::string& probe, MonoTime now, bool is_pooled) {
@@ -62,8 +74,22 @@ std::string CatalogGate::ask(const std::string& probe, MonoTime now, bool is_poo
   return "DEALLOCATE ALL; PREPARE outrider_probe(pg_snapshot) AS " + since("$1") + "; " + sql;
 }
 
-void CatalogGate::checked(const std::string& snapshot, const std::string& digest) {
-  check_ = {snapshot, digest, XidSnapshot::parse(snapshot), check_.waiting, check_.wanted};
+void CatalogGate::checked(const std::string& snapshot, const std::string& digest,
+                          Lsn vouched_until) {
+  std::optional<XidSnapshot> seen = XidSnapshot::parse(snapshot);
+  check_.snapshot = snapshot;
+  check_.digest = digest;
+  check_.has_looked = seen.has_value();
+  check_.vouched_until = std::max(check_.vouched_until, vouched_until);
+  if (vouched_until.is_valid()) {
+    check_.unvouched_since.reset();
+  } else if (!check_.unvouched_since) {
+    check_.unvouched_since = asked_;
+  }
+  check_.is_stuck = check_.unvouched_since && asked_ - *check_.unvouched_since >= kVouchTimeout;
+  // The position is read after the snapshot, so it lies behind every commit that the snapshot sees.
+  if (guards_positions_ && !vouched_until.is_valid()) return;
+  check_.seen = std::move(seen);
   if (check_.wanted && sees(*check_.wanted)) check_.wanted.reset();
   if (check_.waiting && sees(*check_.waiting)) check_.waiting.reset();
 }

@@ -108,6 +108,7 @@ CatalogQuestion CatalogWatch::question() const {
   question.resume_log = !good_ || log_may_be_stale_;
   question.asks_for_slot = !good_ && !stream_.new_slot;
   question.asks_for_server_run = !stream_has_looked_;
+  question.asks_for_marks = stream_.asks_for_marks;
   question.suspects = suspects_;
   for (std::size_t i = 0; good_ && i < good_->tables.size(); ++i) {
     question.known_oids.push_back(good_->tables[i].oid.empty() ? "0" : good_->tables[i].oid);

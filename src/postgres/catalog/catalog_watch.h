@@ -33,6 +33,7 @@ class CatalogWatch {
     bool new_slot = false;  ///< Nothing before it is owed.
     std::set<std::string> used_columns = {};  ///< Empty: not known, so any column may matter.
     std::string slot_kind = {};
+    bool asks_for_marks = false;  ///< As in CatalogQuestion.
   };
   void begin(const Stream& stream);
 

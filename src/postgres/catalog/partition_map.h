@@ -65,6 +65,9 @@ class PartitionMap {
   bool is_filtered() const {
     return has_filter_ || !left_out_.empty() || (all_tables_ && !foreign_.empty());
   }
+  /// Whether that list names just the outbox tables, so that DDL cannot outdate it without leaving
+  /// a mark on their rows in the catalog.
+  bool has_plain_filter() const { return has_filter_ && !rule_.has_patterns(); }
   bool has_strangers() const { return !strangers_.empty(); }
 
   /// Takes a good look. Errors: `transient` if the stream has to be reopened with a wider filter.

@@ -44,6 +44,7 @@ struct OpenedSlot {
   bool decoded = true;  ///< True if the server has decoded a transaction from the slot before.
   bool has_receipts = false;  ///< True if the role can use the tables of the receipts here.
   bool streams_open_transactions = false;
+  bool skips_empty_transactions = false;  ///< By an option of wal2json 2.7.
   bool is_replaceable =
       false;  ///< True if the slot is missing, and receipts tell what it has sent.
 

@@ -1,7 +1,8 @@
 // Decides when a wal2json stream has so many transactions without an event that pgoutput would pay,
 // and has the words for the status and doctor.
 //
-// wal2json sends a begin and a commit for every transaction of the database. Pure.
+// wal2json sends a begin and a commit for every transaction of the database, unless the relay can
+// have 2.7 or later leave them out. Pure.
 #pragma once
 
 #include <cstdint>

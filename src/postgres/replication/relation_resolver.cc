@@ -32,6 +32,10 @@ Result<bool> RelationResolver::resolve(Change& change, Lsn lsn, Now now) {
   if (row == Row::event && (begin_owed_ || !unchecked_.empty()) && !admits_event(now)) {
     row = Row::waits;
   }
+  if (const auto* lone = std::get_if<LogicalMessage>(&change);
+      lone != nullptr && !in_transaction_ && !watch_.gate().admits_message(lone->lsn, now.mono)) {
+    row = Row::waits;
+  }
   if (row == Row::waits || (row == Row::event && begin_owed_)) {
     held_ = change;
     if (row == Row::waits) return false;
@@ -50,12 +54,13 @@ Result<bool> RelationResolver::refuse(Error error, Change& change, Now now) {
   return resolve(change, change_lsn_, now);
 }
 
-// wal2json sends Begin and Commit even if its table filter removed every row. So the relay sees
-// each transaction, and can check the catalog for DDL that made the filter miss an outbox table.
+// DDL can make wal2json's table filter miss an outbox table, so each transaction needs a check of
+// the catalog. The gate extends that check to those that the server has left out for being empty.
 bool RelationResolver::resolve_begin(const Begin& begin, Now now) {
   CatalogGate& gate = watch_.gate();
   transaction_ = begin;
   in_transaction_ = true;
+  keepalive_end_ = Lsn();
   needs_check_ = partitions_.is_filtered();
   if (!needs_check_ && !partitions_.has_strangers() && unchecked_.empty()) [[likely]] {
     return true;
@@ -90,7 +95,15 @@ bool RelationResolver::admits_event(Now now) {
          (!in_transaction_ || !needs_check_ || gate.admits(transaction_.xid, now.mono));
 }
 
+Lsn RelationResolver::hold_back(Lsn wal_end) {
+  if (begin_owed_) return {};
+  keepalive_passed_ = watch_.gate().admit_position(wal_end);
+  if (!in_transaction_) keepalive_end_ = wal_end;
+  return unchecked_.hold_back(keepalive_passed_);
+}
+
 Lsn RelationResolver::release() {
+  if (unchecked_.empty()) return hold_back(keepalive_end_);
   const auto last =
       unchecked_.release([this](auto xid) { return watch_.gate().admits_later(xid); });
   if (last) partitions_.passed(last->commit_lsn);

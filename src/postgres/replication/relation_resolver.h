@@ -9,6 +9,7 @@
 // meanwhile, since the change points into the connection's buffer.
 #pragma once
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -39,13 +40,14 @@ class RelationResolver {
   Result<bool> refuse(Error error, Change& change, Now now);
   void drop_held();
 
-  /// Returns a keepalive's `wal_end` if it may be confirmed to the slot, or an invalid Lsn while an
-  /// earlier transaction awaits a catalog check.
-  Lsn hold_back(Lsn wal_end) { return begin_owed_ ? Lsn() : unchecked_.hold_back(wal_end); }
+  /// Returns as much of a keepalive's `wal_end` as may be confirmed to the slot, or an invalid Lsn
+  /// while an earlier transaction awaits a catalog check.
+  Lsn hold_back(Lsn wal_end);
   /// Returns whether release() has an LSN to confirm: the catalog has now been checked for DDL in a
-  /// snapshot that sees the oldest held-back transaction.
+  /// snapshot that sees the oldest held-back transaction, or beyond a keepalive's position.
   bool can_release() const {
-    return !unchecked_.empty() && watch_.gate().sees(unchecked_.oldest_xid());
+    if (!unchecked_.empty()) return watch_.gate().sees(unchecked_.oldest_xid());
+    return keepalive_passed_ < std::min(keepalive_end_, watch_.gate().checked_until());
   }
   Lsn release();
 
@@ -82,6 +84,9 @@ class RelationResolver {
   /// True if an outdated table filter may have hidden rows of the current transaction.
   bool needs_check_ = false;
   UncheckedCommits unchecked_;
+  /// The last keepalive since the last Begin, and how much of it the gate has let pass.
+  Lsn keepalive_end_;
+  Lsn keepalive_passed_;
   Lsn change_lsn_;
   std::optional<Change> held_;
   std::optional<Error> refusal_;  ///< The decoding error to return in place of the held change.

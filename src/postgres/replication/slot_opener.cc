@@ -33,6 +33,8 @@ constexpr milliseconds kStartTimeout{60'000};
 constexpr milliseconds kBlockersDelay{2'000};
 constexpr milliseconds kNoteInterval{60'000};
 constexpr milliseconds kLeavingPollInterval{20};
+/// An option of wal2json from 2.7 on. Only its refusal tells the plugin's version.
+constexpr char kEmptyTransactionsOption[] = "include-empty-transaction";
 
 std::string slot_recheck_sql(const std::string& slot) {
   return fmt::format(
@@ -707,9 +709,23 @@ Result<> SlotOpener::start(const QueryResult& rows, Now now) {
   slot_.streams_open_transactions = plan.plugin == Plugin::pgoutput && source_.streaming &&
                                     !settings_.dry_run && !history_.streaming.suspended();
   if (slot_.streams_open_transactions) ask_for_streaming(plan);
+  slot_.skips_empty_transactions = may_skip_empty_transactions();
+  if (slot_.skips_empty_transactions) {
+    plan.plugin_options.emplace_back(kEmptyTransactionsOption, "false");
+  }
   history_.last_pid = slot_.walsender_pid;
   phase_ = Phase::starting;
   return send_start(now);
+}
+
+// A refusal would drop a dry run's temporary slot, and end the connection to a standby server.
+bool SlotOpener::may_skip_empty_transactions() const {
+  if (slot_.plan.plugin != Plugin::wal2json || settings_.dry_run || slot_.in_recovery ||
+      history_.old_wal2json_since == slot_.server_started) {
+    return false;
+  }
+  return !partitions_.is_filtered() ||
+         (partitions_.has_plain_filter() && !history_.needs_empty_transactions);
 }
 
 // A conflict with a standby server's replay raises an ERROR, which the walsender writes with its
@@ -728,6 +744,13 @@ Result<> SlotOpener::on_started(const Answer& answer, Now now) {
   if (answer.error && answer.error->sqlstate == "55006") {
     wait_for_slot(now, "");
     return {};
+  }
+  if (answer.error && slot_.skips_empty_transactions && answer.error->sqlstate == "22023" &&
+      answer.error->message.find(kEmptyTransactionsOption) != std::string::npos) {
+    history_.old_wal2json_since = slot_.server_started;
+    slot_.plan.plugin_options.pop_back();
+    // The refusal has freed the slot for a moment, so its position is read again.
+    return recheck(now);
   }
   if (answer.error) {
     return fail(explain(*answer.error));

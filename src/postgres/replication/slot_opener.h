@@ -36,6 +36,10 @@ class SlotOpener {
     /// it.
     bool was_primary = false;
     StreamingSwitch streaming;
+    /// When the server was started whose wal2json cannot leave out empty transactions.
+    std::optional<std::string> old_wal2json_since;
+    /// The catalog's checks cannot vouch for the table filter, so each transaction has to be seen.
+    bool needs_empty_transactions = false;
     /// The walsender that a planned reconnect has left. It may hold the slot a little longer.
     int leaving_pid = 0;
     int last_pid = 0;  ///< The walsender that last streamed to this relay.
@@ -146,6 +150,7 @@ class SlotOpener {
   Result<> on_slot_refused(const ServerError& error, Now now);
   Result<> recheck(Now now);
   Result<> start(const QueryResult& rows, Now now);
+  bool may_skip_empty_transactions() const;
   Result<> send_start(Now now);
   Result<> poll_walsender(Now now);
   Result<> on_started(const Answer& answer, Now now);

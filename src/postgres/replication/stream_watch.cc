@@ -29,6 +29,10 @@ constexpr std::chrono::milliseconds kLongSilence{500};
 /// How often such a walsender is looked at.
 constexpr std::chrono::milliseconds kWorkSampleInterval{200};
 
+void pass_gate(CatalogGate& gate, const CatalogFacts& facts) {
+  gate.checked(facts.snapshot, facts.digest, facts.vouches_for_filter ? facts.lsn : Lsn());
+}
+
 }  // namespace
 
 StreamWatch::StreamWatch(SqlRunner& control, const SourceConfig& source, CatalogWatch& catalog,
@@ -139,7 +143,7 @@ Result<> StreamWatch::probe(bool periodic, Now now) {
     if (answer.error || !gate_.is_unchanged(probed.digest)) {
       stream_.must_look = true;
     } else {
-      gate_.checked(probed.snapshot, probed.digest);
+      pass_gate(gate_, probed);
       if (periodic) catalog_.unchanged(probed);
     }
     return Result<>();
@@ -275,7 +279,7 @@ Result<> StreamWatch::on_catalog(const Answer& answer, Now now) {
   if (const std::optional<CatalogFacts>& facts = catalog_.facts()) {
     on_look();
     OUTRIDER_TRY(partitions_.learn(*facts));
-    gate_.checked(facts->snapshot, facts->digest);
+    pass_gate(gate_, *facts);
     stream_.awaits_first_look = false;
   }
   return {};

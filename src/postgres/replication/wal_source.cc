@@ -288,8 +288,12 @@ void WalSource::begin_stream(Now now) {
                    ? make_wal2json_decoder()
                    : make_pgoutput_decoder(settings_.route.router == RouterKind::debezium);
   }
+  const bool guards_positions = slot_.skips_empty_transactions && partitions_.is_filtered();
+  history_.needs_empty_transactions &= partitions_.has_plain_filter();
   catalog_.begin({plan.plugin, plan.server_version_num, slot_.start_lsn, slot_.created,
-                  plan.used_columns, slot_kind_text(to_string(plan.plugin), plan.failover)});
+                  plan.used_columns, slot_kind_text(to_string(plan.plugin), plan.failover),
+                  guards_positions || history_.needs_empty_transactions});
+  watch_.gate().guard_positions(guards_positions);
   slot_gaps_.stream_started(now.wall + plan.clock_ahead);
   watch_.begin(slot_.walsender_pid, walsender_application_name(settings_.source.slot), now);
   stream_.emplace(
@@ -319,6 +323,23 @@ Result<> WalSource::drive_streaming(Now now) {
     history_.was_primary = true;
   }
   switch_streaming(now);
+  return switch_empty_transactions();
+}
+
+// An open migration may last for hours, and the relay cannot tell it from one that has committed
+// and is not visible yet. A stream with every transaction shows which it is.
+Result<> WalSource::switch_empty_transactions() {
+  if (watch_.gate().is_stuck() && !stream_->finishing()) {
+    history_.needs_empty_transactions = true;
+    return fail(transient("a transaction may be changing an outbox table or its schema",
+                          "nothing to do: meanwhile the stream has empty transactions too",
+                          "FILTER_OUTDATED"));
+  }
+  if (history_.needs_empty_transactions && watch_.gate().is_vouched()) {
+    history_.needs_empty_transactions = false;
+    repeated_ = {};  // The next migration is no repetition of this one.
+    stream_->reconnect_when_confirmed();
+  }
   return {};
 }
 

@@ -223,6 +223,7 @@ class WalSource final : public SlotSource {
   Result<> drive_streaming(Now now);
   void disconnect();
   void switch_streaming(Now now);
+  Result<> switch_empty_transactions();
   void suspend_streaming(const std::string& why, Now now);
   bool open_transaction_failed(const Error& error) const;
   tl::unexpected<Error> close_with(Error error, Now now);

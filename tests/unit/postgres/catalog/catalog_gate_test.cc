@@ -41,6 +41,37 @@ TEST(CatalogGate, TransactionsWithoutEventsShareAProbeUntilAnEventWaits) {
   EXPECT_FALSE(gate.deadline());
 }
 
+TEST(CatalogGate, AGuardedPositionWaitsForACheckThatVouchesForIt) {
+  const auto at = Lsn::from_wire;
+  CatalogGate gate({}, seconds(1));
+  EXPECT_EQ(gate.admit_position(at(50)), at(50));
+  gate.guard_positions(true);
+  gate.checked("10:10:", "a", at(100));
+  EXPECT_FALSE(gate.deadline());
+  EXPECT_EQ(gate.admit_position(at(200)), at(100));
+  EXPECT_EQ(gate.deadline(), MonoTime{} + seconds(1));
+  EXPECT_FALSE(gate.admits_message(at(210), {}));
+  EXPECT_EQ(gate.deadline(), MonoTime{});
+  gate.checked("10:10:", "a", at(210));
+  EXPECT_FALSE(gate.deadline());
+  EXPECT_TRUE(gate.admits_message(at(210), {}));
+}
+
+TEST(CatalogGate, ChecksThatDoNotVouchAdmitNothingAndEndInBeingStuck) {
+  CatalogGate gate({}, seconds(1));
+  gate.guard_positions(true);
+  gate.checked("9:12:9", "a");
+  EXPECT_TRUE(gate.has_looked());
+  EXPECT_FALSE(gate.admits(11, {}));
+  EXPECT_FALSE(gate.is_stuck());
+  (void)gate.ask("SELECT", MonoTime{} + CatalogGate::kVouchTimeout);
+  gate.checked("9:12:9", "a");
+  EXPECT_TRUE(gate.is_stuck());
+  gate.checked("12:12:", "a", Lsn::from_wire(100));
+  EXPECT_TRUE(gate.admits(11, {}));
+  EXPECT_FALSE(gate.is_stuck());
+}
+
 TEST(CatalogGate, ComparesXidsAcrossAWraparound) {
   const auto snapshot = XidSnapshot::parse("4294967290:4294967306:4294967290,4294967300");
   ASSERT_TRUE(snapshot);
