@@ -56,8 +56,7 @@ std::optional<MonoTime> CatalogGate::waiting_since() const {
 // Back off while a streamed transaction is not yet visible to catalog queries. That can last long:
 // a commit that waits for a synchronous standby is already in the stream, but still invisible.
 std::optional<MonoTime> CatalogGate::deadline() const {
-  if (blocks())
-    return asked_ + std::max<MonoTime::duration>(pause_, (asked_ - waiting_since_) / 4);
+  if (blocks()) return asked_ + std::max<MonoTime::duration>(pause_, (asked_ - waiting_since_) / 4);
   const bool is_wanted = check_.wanted || check_.wanted_position > checked_until();
   return is_wanted ? std::optional(asked_ + long_pause_) : std::nullopt;
 }

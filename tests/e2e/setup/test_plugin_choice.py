@@ -16,7 +16,9 @@ def assert_gets(r, maker, plugin):
     r.relay.write_config()
     if maker == "init":
         outrider("init", "--apply", "-c", r.relay.config_path, "--role", "")
-    assert f"{plugin}: " in outrider("doctor", "--json", "-c", r.relay.config_path, code=None).stdout
+    assert (
+        f"{plugin}: " in outrider("doctor", "--json", "-c", r.relay.config_path, code=None).stdout
+    )
     r.start().insert("1")
     r.expect([1])
     assert r.slot_state()["plugin"] == plugin

@@ -50,7 +50,9 @@ def asks_for_option(r):
 
 def other_transactions(r, count):
     r.sql("CREATE TABLE IF NOT EXISTS other (n int)")
-    r.sql(f"DO $$ BEGIN FOR n IN 1..{count} LOOP INSERT INTO other VALUES (n); COMMIT; END LOOP; END $$")
+    r.sql(
+        f"DO $$ BEGIN FOR n IN 1..{count} LOOP INSERT INTO other VALUES (n); COMMIT; END LOOP; END $$"
+    )
 
 
 def emit(r, payload):
@@ -64,7 +66,10 @@ def invisible_commit(r, sql):
     waiting = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
     r.cluster.set("synchronous_commit", "local")
     r.cluster.set("synchronous_standby_names", "nobody")
-    with contextlib.closing(r.cluster.connect(r.dbname)) as connection, ThreadPoolExecutor(1) as pool:
+    with (
+        contextlib.closing(r.cluster.connect(r.dbname)) as connection,
+        ThreadPoolExecutor(1) as pool,
+    ):
         execute = connection.cursor().execute
         execute("SET synchronous_commit = on")
 
