@@ -152,14 +152,13 @@ const Fault kFaults[] = {
      }},
     {30, Verdict::fail, FixKind::sql,
      "SELECT pg_create_logical_replication_slot('outrider', 'wal2json')",
-     [](DoctorInput& in) { in.server.slot.reset(); }},
-    // What the server allows is hidden from the role: the plugin that needs no leave.
-    {30, Verdict::fail, FixKind::sql,
-     "SELECT pg_create_logical_replication_slot('outrider', 'pgoutput')",
      [](DoctorInput& in) {
        in.server.slot.reset();
-       in.more.sees_all_settings = false;
+       in.server.publication.reset();
      }},
+    {30, Verdict::fail, FixKind::sql,
+     "SELECT pg_create_logical_replication_slot('outrider', 'pgoutput')",
+     [](DoctorInput& in) { in.server.slot.reset(); }},
     {31, Verdict::fail, FixKind::none, "",
      [](DoctorInput& in) { in.server.slot->database = "other"; }},
     {32, Verdict::fail, FixKind::sql, "SELECT pg_terminate_backend(77)",

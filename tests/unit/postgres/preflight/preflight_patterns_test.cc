@@ -44,6 +44,7 @@ class PreflightPatterns : public ::testing::Test {
 };
 
 TEST_F(PreflightPatterns, WaitsForTheFirstMatch) {
+  setup_.source.plugin = PluginChoice::wal2json;
   setup_.catalog.tables.clear();
   const StartPlan plan = setup_.judge().value();
   EXPECT_THAT(plan.event_columns, IsEmpty());
@@ -53,6 +54,7 @@ TEST_F(PreflightPatterns, WaitsForTheFirstMatch) {
 }
 
 TEST_F(PreflightPatterns, AsksWal2jsonForNamesAndScopes) {
+  setup_.source.plugin = PluginChoice::wal2json;
   setup_.outbox.tables = {"shop.outbox_*", "tenant_a.outbox", "/x.*/"};
   EXPECT_THAT(setup_.judge().value().plugin_options,
               Contains(Pair("add-tables", "tenant_a.outbox,shop.*,*.*")));
@@ -93,6 +95,13 @@ TEST_F(PreflightPatterns, LeavesOutAnUnpublishedMatch) {
   use_publication();
   std::erase_if(setup_.catalog.published, [](const Row& row) { return row.at("oid") == "16400"; });
   expect_only_tenant_b();
+}
+
+TEST_F(PreflightPatterns, ANewSlotGetsWal2jsonIfThePublicationLacksAMatch) {
+  setup_.catalog.have_publication();
+  EXPECT_EQ(setup_.judge().value().plugin, Plugin::pgoutput);
+  std::erase_if(setup_.catalog.published, [](const Row& row) { return row.at("oid") == "16400"; });
+  EXPECT_EQ(setup_.judge().value().plugin, Plugin::wal2json);
 }
 
 TEST_F(PreflightPatterns, RefusesAPublicationWithoutInsertsBeforeAnyMatch) {
