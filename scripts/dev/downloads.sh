@@ -28,7 +28,7 @@ fetch_test_tools() {
   setup lint
   browser
   download postgres promtool patroni aws deploy-tools kafka elasticmq rabbitmq webhooks nats otlp
-  download pgbouncer
+  download pgbouncer wal2json
   if has_conda; then need_librdkafka; fi
   # This writes the tests' bytecode, which all workers would otherwise compile side by side. The
   # run itself reports what cannot be collected.
