@@ -85,6 +85,14 @@ std::string creation_news(std::string_view name, const TopicCreation& creation) 
                      refusal);
 }
 
+// Whether a broker that denies a described topic may merely lag. That does not last, whereas Kafka
+// before 2.0 describes every topic that it is asked about.
+bool may_lag(std::optional<MonoTime>& denied_since, MonoTime now) {
+  constexpr std::chrono::seconds kLagMax{10};
+  if (!denied_since) denied_since = now;
+  return now - *denied_since < kLagMax;
+}
+
 }  // namespace
 
 TopicCatalog::TopicCatalog(std::vector<TopicConfig> configs, LogFunction log,
@@ -444,7 +452,7 @@ void TopicCatalog::take_probe(const MetadataAnswer& answer, Now now) {
     }
     if (topic.just_asked) topic.limits_read_at = now.mono;
     found(name, topic, answer.metadata->topics[0], now);
-  } else if (is_missing_topic(code) && !described) {
+  } else if (is_missing_topic(code) && !(described && may_lag(topic.denied_since, now.mono))) {
     not_found(name, topic, now);
   } else if (kafka_error(code, {}).kind == ErrorKind::transient) {
     if (answered && is_broker_answer(code)) note_passing(topic, send_error(code, name, true), now);
@@ -529,6 +537,7 @@ void TopicCatalog::found(const std::string& name, Topic& topic,
   topic.limits.partitions = read_partitions(metadata);
   topic.answered_at = now.mono;
   topic.described = topic.just_asked = false;
+  topic.denied_since.reset();
   if (topic.missing) log_(LogLevel::info, quoted_topic(name) + " exists now");
   topic.missing = false;
   topic.fault.reset();

@@ -144,6 +144,7 @@ class TopicCatalog {
     std::chrono::milliseconds delay{};
     std::int32_t seen_partitions = 0;       ///< Kept for the next client.
     std::optional<MonoTime> doubted_since;  ///< Since then every answer has had fewer.
+    std::optional<MonoTime> denied_since;   ///< Since then it is described, but has no metadata.
     TopicHandle handle;
     TopicLimits limits;
     MonoTime limits_read_at{};

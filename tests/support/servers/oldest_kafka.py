@@ -10,6 +10,11 @@ from support.servers.kafka_broker import START_TIMEOUT_S, BrokerTopics
 
 _HOST = "127.0.0.1"
 _JAVA = ("java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData")
+_LOGGING = """log4j.rootLogger=INFO, out
+log4j.appender.out=org.apache.log4j.ConsoleAppender
+log4j.appender.out.layout=org.apache.log4j.PatternLayout
+log4j.appender.out.layout.ConversionPattern=%p %m (%c)%n
+"""
 
 
 def fetch_libs():
@@ -26,6 +31,7 @@ class OldestKafka(BrokerTopics):
         self._directory = Path(cleanup.server_directory("outrider-kafka-"))
         self._processes = []
         self._cancel_cleanup = cleanup.at_exit(self._destroy)
+        (self._directory / "log4j.properties").write_text(_LOGGING)
         zookeeper_port = cleanup.free_port()
         zookeeper = {
             "clientPortAddress": _HOST,
@@ -48,7 +54,7 @@ class OldestKafka(BrokerTopics):
             "log.cleaner.dedupe.buffer.size": 8 << 20,
         }
         self._start("org.apache.zookeeper.server.ZooKeeperServerMain", zookeeper, "binding to port")
-        self._start("kafka.Kafka", broker, "] started")
+        self._start("kafka.Kafka", broker, "started (kafka.server.KafkaServer)")
 
     def __enter__(self):
         return self
@@ -60,7 +66,7 @@ class OldestKafka(BrokerTopics):
     def _start(self, main, settings, started):
         properties, log = (self._directory / f"{main}.{kind}" for kind in ("properties", "log"))
         properties.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
-        command = [*_JAVA, "-cp", f"{self._libs}/*", main, str(properties)]
+        command = [*_JAVA, "-cp", f"{self._directory}:{self._libs}/*", main, str(properties)]
         process = start_server(command, log, cwd=self._directory)
         self._processes.append(process)
 
