@@ -431,6 +431,20 @@ Result<> check_is_owner(SqlSession& session, const PipelineConfig& pipeline,
   return owner.refusal ? fail(*owner.refusal) : Result<>();
 }
 
+Result<> foresee_publication(const PipelineConfig& pipeline, ServerFacts& facts,
+                             InitOptions& options) {
+  if (options.all_tables) OUTRIDER_TRY(check_all_tables(pipeline.source, facts));
+  options.all_tables = options.all_tables || has_all_tables_publication(facts);
+  // The plugin is chosen as the relay would choose it once the publication is there.
+  if (options.all_tables) {
+    facts.publication =
+        PublicationFacts{.all_tables = true, .publishes_insert = true, .via_root = true};
+  }
+  const Case known{facts, pipeline.source, pipeline.outbox, pipeline.route};
+  options.has_generated = publishes_generated(known, usable_tables(known));
+  return {};
+}
+
 /// Prints or applies what one pipeline needs.
 Result<Prepared> prepare(const InitTarget& target, InitOptions options, const InitFlags& flags,
                          std::vector<Error>& warnings) {
@@ -452,15 +466,7 @@ Result<Prepared> prepare(const InitTarget& target, InitOptions options, const In
   if (!options.helpers_only) propose_columns(*session, pipeline, facts, run_of(flags), warnings);
   OUTRIDER_TRY(examine_polled_tables(*session, facts, pipeline, options, warnings));
   for (const OutboxFacts& table : facts.tables) options.existing.push_back(table.name);
-  if (options.all_tables) OUTRIDER_TRY(check_all_tables(pipeline.source, facts));
-  options.all_tables = options.all_tables || has_all_tables_publication(facts);
-  // The plugin is chosen as the relay would choose it once the publication is there.
-  if (options.all_tables) {
-    facts.publication =
-        PublicationFacts{.all_tables = true, .publishes_insert = true, .via_root = true};
-  }
-  const Case known{facts, pipeline.source, pipeline.outbox, pipeline.route};
-  options.has_generated = publishes_generated(known, usable_tables(known));
+  OUTRIDER_TRY(foresee_publication(pipeline, facts, options));
   if (options.helpers_only) {
     // Without a file, nothing says what the pipelines take.
     if (flags.has_file) {

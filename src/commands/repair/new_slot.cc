@@ -10,10 +10,10 @@
 #include "commands/repair/slot_holder.h"
 #include "commands/shared/database/admin_session.h"
 #include "commands/shared/database/checkpoint_place.h"
-#include "postgres/client/dsn_provider.h"
 #include "postgres/client/lock_watch.h"
 #include "postgres/recovery/slot_replacer.h"
 #include "postgres/replication/wal_source.h"
+#include "service/pipeline/dsn_provider.h"
 
 namespace outrider {
 namespace {

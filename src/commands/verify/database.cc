@@ -2,9 +2,9 @@
 
 #include <utility>
 
-#include "postgres/client/dsn_provider.h"
 #include "postgres/client/lock_watch.h"
 #include "postgres/client/side_connection.h"
+#include "service/pipeline/dsn_provider.h"
 
 namespace outrider::verify {
 namespace {

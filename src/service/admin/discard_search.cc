@@ -5,8 +5,8 @@
 #include <algorithm>
 
 #include "base/hex.h"
-#include "postgres/client/dsn_provider.h"
 #include "postgres/client/sql_text.h"
+#include "service/pipeline/dsn_provider.h"
 
 namespace outrider {
 

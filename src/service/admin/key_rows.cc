@@ -7,11 +7,11 @@
 
 #include "base/parse_number.h"
 #include "formats/debezium/outbox_columns.h"
-#include "postgres/client/dsn_provider.h"
 #include "postgres/client/filter_sql.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/preflight/outbox_tables.h"
 #include "postgres/snapshot/row_order.h"
+#include "service/pipeline/dsn_provider.h"
 #include "service/pipeline/pipeline.h"
 
 namespace outrider {

@@ -12,9 +12,9 @@
 #include "core/model/superseded_letter.h"
 #include "core/relay/relay.h"
 #include "postgres/client/binary_values.h"
-#include "postgres/client/dsn_provider.h"
 #include "postgres/client/sql_text.h"
 #include "postgres/dead_letters/discards.h"
+#include "service/pipeline/dsn_provider.h"
 
 namespace outrider {
 namespace {

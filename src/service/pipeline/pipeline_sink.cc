@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "postgres/checkpoints/checkpoint_table.h"
-#include "postgres/client/dsn_provider.h"
+#include "service/pipeline/dsn_provider.h"
 #include "sinks/stdout/ndjson_sink.h"
 
 namespace outrider {

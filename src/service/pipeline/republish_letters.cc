@@ -3,8 +3,8 @@
 #include <chrono>
 
 #include "core/relay/relay.h"
-#include "postgres/client/dsn_provider.h"
 #include "postgres/dead_letters/discards.h"
+#include "service/pipeline/dsn_provider.h"
 
 namespace outrider {
 namespace {

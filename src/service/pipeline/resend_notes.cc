@@ -1,5 +1,5 @@
 #include "service/pipeline/resend_notes.h"
-#include "postgres/client/dsn_provider.h"
+#include "service/pipeline/dsn_provider.h"
 
 #include <utility>
 
