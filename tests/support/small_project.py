@@ -18,6 +18,7 @@ setup_full() { true; }
 fetch_brokers() { true; }
 fetch_test_tools() { true; }
 test_alone() { true; }
+test_merging_sink() { true; }
 unchanged_parts() { cat unchanged; }
 released() { true; }
 lint_new() { true; }
