@@ -26,7 +26,7 @@ def _described(path, libraries):
         )
     except (OSError, subprocess.CalledProcessError):
         return "none that runs"
-    kafka = [line for line in said.stderr.splitlines() if "librdkafka" in line]
+    kafka = [line for line in said.stderr.splitlines() if line.startswith("librdkafka ")]
     return f"{said.stdout.strip()} with {', '.join(kafka) or 'a librdkafka that it does not name'}"
 
 
