@@ -1,7 +1,7 @@
 """The libraries that a binary loads, and the package of conda-forge or Debian that each is from.
 
-SHIPPED_LIBRDKAFKA may name the folder of scripts/dev/librdkafka.sh. Its library then counts in place
-of conda-forge's.
+SHIPPED_LIBRDKAFKA may name the folder of scripts/dev/librdkafka.sh. Its library then counts in
+place of conda-forge's.
 """
 
 import functools

@@ -83,7 +83,8 @@ _TESTS = {
 }
 #: What the tests download or build once, below build/.
 _FETCHED = """aws debezium deploy-tools elasticmq kafka patroni postgres promtool rabbitmq
-    rabbitmq-4 released conda-env shipped-librdkafka nats nginx pgbouncer standardwebhooks""".split()
+    rabbitmq-4 released conda-env shipped-librdkafka nats nginx pgbouncer
+    standardwebhooks""".split()
 
 
 @pytest.mark.full

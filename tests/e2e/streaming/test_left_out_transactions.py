@@ -51,7 +51,8 @@ def asks_for_option(r):
 def other_transactions(r, count):
     r.sql("CREATE TABLE IF NOT EXISTS other (n int)")
     r.sql(
-        f"DO $$ BEGIN FOR n IN 1..{count} LOOP INSERT INTO other VALUES (n); COMMIT; END LOOP; END $$"
+        f"DO $$ BEGIN FOR n IN 1..{count} LOOP"
+        " INSERT INTO other VALUES (n); COMMIT; END LOOP; END $$"
     )
 
 

@@ -1,7 +1,7 @@
 """The librdkafka that the packages carry, for a relay that was built against the system's.
 
-`./dev setup librdkafka` builds it into build/shipped-librdkafka; scripts/dev/librdkafka.sh says what
-is there. It merges Produce requests, unless the tests were started with --stock-librdkafka.
+`./dev setup librdkafka` builds it into build/shipped-librdkafka; scripts/dev/librdkafka.sh says
+what is there. It merges Produce requests, unless the tests were started with --stock-librdkafka.
 """
 
 import functools
