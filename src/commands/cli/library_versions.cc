@@ -2,17 +2,12 @@
 
 #include <string_view>
 
-#include <dlfcn.h>
+#include "base/loaded_function.h"
 
 // Looks a function up at run time, because most of these libraries are indirect dependencies that
 // may not be loaded.
 namespace outrider {
 namespace {
-
-template <typename Function>
-Function* loaded_function(const char* name) {
-  return reinterpret_cast<Function*>(::dlsym(RTLD_DEFAULT, name));
-}
 
 std::string version_from(const char* function) {
   auto* version = loaded_function<const char*()>(function);

@@ -1,18 +1,14 @@
 #include "sinks/kafka/batches/request_merging.h"
 
-#include <dlfcn.h>
-
+#include "base/loaded_function.h"
 #include "sinks/kafka/client/client_conf.h"
 
 namespace outrider {
 
 RequestMerging::RequestMerging()
-    : hold_(reinterpret_cast<decltype(hold_)>(dlsym(RTLD_DEFAULT, "rd_kafka_produce_hold"))),
-      release_(
-          reinterpret_cast<decltype(release_)>(dlsym(RTLD_DEFAULT, "rd_kafka_produce_release"))),
-      limit_(
-          reinterpret_cast<decltype(limit_)>(dlsym(RTLD_DEFAULT, "rd_kafka_produce_merge_limit"))) {
-}
+    : hold_(loaded_function<void(rd_kafka_t*)>("rd_kafka_produce_hold")),
+      release_(loaded_function<void(rd_kafka_t*)>("rd_kafka_produce_release")),
+      limit_(loaded_function<void(rd_kafka_t*, std::int64_t)>("rd_kafka_produce_merge_limit")) {}
 
 std::optional<RequestMerging> RequestMerging::enable(rd_kafka_conf_t* conf) {
   const RequestMerging found;
