@@ -1,7 +1,7 @@
 """The libraries that a binary loads, and the package of conda-forge or Debian that each is from.
 
 SHIPPED_LIBRDKAFKA may name the folder of scripts/dev/librdkafka.sh. Its library then counts in
-place of conda-forge's.
+place of conda-forge's. As a program, this prints where a binary's librdkafka is from.
 """
 
 import functools
@@ -9,6 +9,7 @@ import json
 import os
 import re
 import subprocess
+import sys
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -115,3 +116,7 @@ def debian_owners(paths: list[Path]) -> set[str]:
         return {owners[str(path).removeprefix("/usr")] for path in paths}
     except KeyError as error:
         raise SystemExit(f"no package owns {error}") from None
+
+
+if __name__ == "__main__":
+    print("conda-forge" if _conda_owner(_linked(Path(sys.argv[1]))[_LIBRDKAFKA]) else "system")

@@ -23,7 +23,7 @@ build_hardened() {
 # an empty OUTRIDER_LIBRARY leaves the library out.
 # shellcheck disable=SC2086  # Lists of words.
 command_package() {
-  local preset=conda-ship library=${OUTRIDER_LIBRARY:-} program librdkafka=""
+  local preset=conda-ship library=${OUTRIDER_LIBRARY:-} program origin librdkafka=""
   if uses_apt; then need "the packages" $PACKAGES_PACKAGE; fi
   if uses_apt && ! has_conda; then preset=ship; setup build; fi
   # Before conda's programs are on the PATH.
@@ -38,7 +38,8 @@ command_package() {
   fi
   [[ -n ${OUTRIDER_BIN:-} ]] || build_hardened "$preset" outrider src/app/outrider
   program=${OUTRIDER_BIN:-build/$preset/src/app/outrider}
-  if [[ $(ldd "$program") == */conda-env/* ]]; then
+  origin=$(python3 packaging/origins.py "$program") || die "packaging failed"
+  if [[ $origin == conda-forge ]]; then
     need_librdkafka
     librdkafka=$SHIPPED_LIBRDKAFKA
   fi
