@@ -154,6 +154,8 @@ Result<> LetterMarks::take_page(const Answer& answer) {
 Result<> LetterMarks::take_mark(const Answer& answer) {
   if (answer.error) return unmarked_letter("a row's dead letter cannot be marked", *answer.error);
   runner_.note_success();
+  // Outside a relay there is no retry to wait for. `verify` selects no row that has a letter, and
+  // `repair` sends such a row only ahead of the stream, while no relay retries.
   step_ = answer.rows.rows.empty() || live_ == nullptr ? Step::pass : Step::await_holder;
   return {};
 }
