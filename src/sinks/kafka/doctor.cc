@@ -1,6 +1,7 @@
 // Checks 60 to 68: brokers, grants, topics and their settings, the position topic.
 #include "sinks/kafka/doctor.h"
 
+#include <algorithm>
 #include <array>
 #include <utility>
 
@@ -94,17 +95,22 @@ class Gathered {
 
   void add(Verdict verdict, const std::string& found, const std::string& command,
            const std::string& note = {}) {
-    if (outcome_.verdict != Verdict::fail) outcome_.verdict = verdict;
-    outcome_.found += (outcome_.found.empty() ? "" : "; ") + found;
-    if (!command.empty()) {
-      outcome_.fix.kind = FixKind::shell;
-      outcome_.fix.text += (outcome_.fix.text.empty() ? "" : " && ") + command;
-    }
-    if (!note.empty() && outcome_.fix.note.empty()) outcome_.fix.note = note;
+    findings_.push_back({{}, found});
+    add_remedy(verdict, command, note);
+  }
+
+  /// `found` follows the topic's name. Further topics with the same finding are only named.
+  void add_about(const TopicFacts& topic, Verdict verdict, const std::string& found,
+                 const std::string& command, const std::string& note = {}) {
+    auto same = std::ranges::find(findings_, found, &Finding::text);
+    if (same == findings_.end()) same = findings_.insert(same, {{}, found});
+    same->topics.push_back(topic.name);
+    add_remedy(verdict, command, note);
   }
 
   Outcome or_passed(std::string found) {
-    if (outcome_.found.empty()) return passed(std::move(found));
+    if (findings_.empty()) return passed(std::move(found));
+    outcome_.found = join(findings_, "; ", sentence);
     if (outcome_.fix.kind == FixKind::shell && !note_.empty()) {
       outcome_.fix.note += (outcome_.fix.note.empty() ? "" : "; ") + note_;
     }
@@ -112,7 +118,30 @@ class Gathered {
   }
 
  private:
+  struct Finding {
+    std::vector<std::string> topics;
+    std::string text;
+  };
+
+  static std::string sentence(const Finding& finding) {
+    if (finding.topics.empty()) return finding.text;
+    std::string text = quoted_topic(finding.topics.front()) + finding.text;
+    if (finding.topics.size() == 1) return text;
+    const std::vector<std::string> others(finding.topics.begin() + 1, finding.topics.end());
+    return text + ", and the same holds for \"" + join(others, "\", \"") + "\"";
+  }
+
+  void add_remedy(Verdict verdict, const std::string& command, const std::string& note) {
+    if (outcome_.verdict != Verdict::fail) outcome_.verdict = verdict;
+    if (!command.empty()) {
+      outcome_.fix.kind = FixKind::shell;
+      outcome_.fix.text += (outcome_.fix.text.empty() ? "" : " && ") + command;
+    }
+    if (!note.empty() && outcome_.fix.note.empty()) outcome_.fix.note = note;
+  }
+
   std::string note_;
+  std::vector<Finding> findings_;
   Outcome outcome_;
 };
 
@@ -249,13 +278,11 @@ Outcome size_limits(const KafkaDoctorInput& in) {
     }
     ++known;
     if (topic.message_bytes_max && *topic.message_bytes_max < own) {
-      gathered.add(Verdict::warn,
-                   quoted_topic(topic.name) + " takes records of " +
-                       std::to_string(*topic.message_bytes_max) +
-                       " bytes, and the relay sends up "
-                       "to " +
-                       std::to_string(own) + ": events between these sizes become dead letters",
-                   set_command(in, topic, "max.message.bytes=" + std::to_string(own)));
+      gathered.add_about(topic, Verdict::warn,
+                         " takes records of " + std::to_string(*topic.message_bytes_max) +
+                             " bytes, and the relay sends up to " + std::to_string(own) +
+                             ": events between these sizes become dead letters",
+                         set_command(in, topic, "max.message.bytes=" + std::to_string(own)));
     }
   }
   if (known == 0) return gathered.or_passed("there is no topic to check (check 62)");
@@ -265,28 +292,29 @@ Outcome size_limits(const KafkaDoctorInput& in) {
 
 void judge_replicas(const KafkaDoctorInput& in, const TopicFacts& topic, Gathered& gathered) {
   const std::int64_t least = topic.in_sync_min.value_or(1);
-  const std::string of = quoted_topic(topic.name) + " has " + std::to_string(topic.replicas) +
-                         " replica(s), " + std::to_string(topic.in_sync) + " in sync, and " +
-                         "min.insync.replicas " + std::to_string(least);
+  const std::string of = " has " + std::to_string(topic.replicas) + " replica(s), " +
+                         std::to_string(topic.in_sync) + " in sync, and " + "min.insync.replicas " +
+                         std::to_string(least);
   const std::string more_replicas =
       "3 replicas with min.insync.replicas 2 survive the loss of one broker: "
       "kafka-reassign-partitions.sh adds replicas to a topic";
   if (topic.in_sync < least) {
     const bool enough = topic.replicas >= least;
-    gathered.add(
-        Verdict::fail, of + ": every record is refused",
+    gathered.add_about(
+        topic, Verdict::fail, of + ": every record is refused",
         enough ? ""
                : set_command(in, topic, "min.insync.replicas=" + std::to_string(topic.replicas)),
         enough ? "bring the brokers of the missing replicas back" : more_replicas);
   } else if (topic.replicas < 2) {
-    gathered.add(Verdict::warn, of + ": an acknowledged record is stored on one broker only", "",
-                 more_replicas);
+    gathered.add_about(topic, Verdict::warn,
+                       of + ": an acknowledged record is stored on one broker only", "",
+                       more_replicas);
   } else if (least < 2) {
-    gathered.add(Verdict::warn, of + ": an acknowledgement may mean one broker only",
-                 set_command(in, topic, "min.insync.replicas=2"));
+    gathered.add_about(topic, Verdict::warn, of + ": an acknowledgement may mean one broker only",
+                       set_command(in, topic, "min.insync.replicas=2"));
   } else if (least >= topic.replicas) {
-    gathered.add(Verdict::warn, of + ": if one broker fails, every record is refused", "",
-                 more_replicas);
+    gathered.add_about(topic, Verdict::warn, of + ": if one broker fails, every record is refused",
+                       "", more_replicas);
   }
 }
 

@@ -109,6 +109,18 @@ const ClusterFault kClusterFaults[] = {
      }},
 };
 
+TEST(KafkaDoctor, SaysOnceWhatHoldsForSeveralTopics) {
+  KafkaDoctorInput in = healthy_cluster();
+  for (TopicFacts& topic : in.kafka.topics) topic.in_sync_min = 1;
+  const Outcome outcome = outcome_of(in, 65);
+  EXPECT_EQ(outcome.found,
+            "topic \"orders\" has 3 replica(s), 3 in sync, and min.insync.replicas 1: an "
+            "acknowledgement may mean one broker only, and the same holds for "
+            "\"outrider.positions\"");
+  EXPECT_THAT(outcome.fix.text, HasSubstr("--entity-name orders "));
+  EXPECT_THAT(outcome.fix.text, HasSubstr("--entity-name outrider.positions "));
+}
+
 TEST(KafkaDoctor, EachFaultIsNamedByItsCheckWithAFix) {
   for (const ClusterFault& fault : kClusterFaults) {
     KafkaDoctorInput in = healthy_cluster();
