@@ -189,6 +189,8 @@ _QUIET_GUARDS = (
 
 def _main_targets():
     yield from _at_most(_5K, MANY_PARTITIONS, OURS, TUNED, _BESIDE_DEBEZIUM)
+    yield from _at_most("2,500 events/s, 144 partitions, busy_threshold 500", HALF_THE_LOAD,
+                        LOW_THRESHOLD, TUNED, _BESIDE_DEBEZIUM)
     for what, ours, least in (("the default plugin", OURS_DEFAULT, 1.3),
                               ("wal2json 2.7", OURS_JSON, 1)):
         yield ratio(f"{_BUSY} on PostgreSQL {NEWER_POSTGRES}, {what}: Debezium's rate", BUSY_NEWER,
@@ -204,8 +206,6 @@ def _main_targets():
 def _other_targets():
     yield ratio(f"{_BUSY}, the default plugin: Debezium's rate", "busy", "rows_per_s", OURS_DEFAULT,
                 TUNED, ByPairs, at_least=1.3)
-    yield from _at_most("2,500 events/s, 144 partitions, busy_threshold 500", HALF_THE_LOAD,
-                        LOW_THRESHOLD, TUNED, _BESIDE_DEBEZIUM)
     yield from _at_most("1,000 events/s with busy_threshold 500", "sustained-1k", LOW_THRESHOLD,
                         TUNED, {"median": 0.7, "total CPU": 0.9})
     yield from _at_most(_FOREIGN, "foreign-1k", OURS, TUNED, {"median": 0.7})

@@ -1,7 +1,16 @@
 """The README's table. Its scenarios are among those of `./dev bench targets`."""
 
 from audit.report import markdown
-from bench.goals import BUSY_NEWER, MANY_PARTITIONS, OURS, OURS_DEFAULT, QUIET, TUNED, Figure
+from bench.goals import (
+    BUSY_NEWER,
+    HALF_THE_LOAD,
+    LOW_THRESHOLD,
+    OURS,
+    OURS_DEFAULT,
+    QUIET,
+    TUNED,
+    Figure,
+)
 from bench.page_tables import rounded
 
 #: (title, scenario, our contestant, figure, unit)
@@ -15,13 +24,15 @@ _ROWS = (
         " µs",
     ),
     (
-        "Median latency at 5,000 events a second, 144 partitions, 2 ms to Kafka",
-        MANY_PARTITIONS,
-        OURS,
+        "Median latency at 2,500 events a second, 144 partitions, 2 ms to Kafka, with "
+        "`source.busy_threshold: 500`",
+        HALF_THE_LOAD,
+        LOW_THRESHOLD,
         "p50_ms",
         " ms",
     ),
-    ("p99 latency in that test", MANY_PARTITIONS, OURS, "p99_ms", " ms"),
+    ("p99 latency in that test", HALF_THE_LOAD, LOW_THRESHOLD, "p99_ms", " ms"),
+    ("CPU for each event in that test", HALF_THE_LOAD, LOW_THRESHOLD, "total_s_per_million", " µs"),
     (
         "Events a second from a backlog, with four other transactions for each",
         BUSY_NEWER,

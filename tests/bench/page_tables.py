@@ -139,6 +139,7 @@ TARGETS = (
         "What a steady rate costs",
         (
             _load(1_000, "loopback", goals.QUIET, OURS, OURS_ONCE, TUNED),
+            _load(2_500, _FAR, goals.HALF_THE_LOAD, LOW_THRESHOLD, TUNED),
             Load(
                 5_000,
                 _FAR,
@@ -175,7 +176,6 @@ OTHERS = (
                 "sustained-1k-1000p-20ms",
                 *(OURS, TUNED),
             ),
-            _load(2_500, _FAR, goals.HALF_THE_LOAD, LOW_THRESHOLD, TUNED),
             _load(5_000, _FAR, goals.MANY_PARTITIONS, OURS_JSON),
             _load(5_000, "loopback", "once-5k", OURS_ONCE),
             _load(20_000, "loopback", "sustained-20k", OURS),

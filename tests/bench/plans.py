@@ -122,6 +122,9 @@ def targets(rows, seconds):
         Item(Live(MANY_PARTITIONS_ONCE, f"5,000 events a second exactly once, {_NEAR.title}", 5_000,
                   seconds, 10, shape=_NEAR, sudden=True), (OURS_ONCE, RELEASED_ONCE),
              open_to_guests=False),
+        # On a slow machine the load above fills the cores, and its latencies only show a queue.
+        Item(Sustained(HALF_THE_LOAD, f"2,500 events a second, {_NEAR.title}", 2_500, seconds, 10,
+                       shape=_NEAR), (LOW_THRESHOLD, TUNED)),
         # Nothing queues here, so half the time gives a steady median.
         Item(Live(QUIET, "1,000 events a second on loopback", 1_000, -(-seconds // 2), 1),
              (*RELAYS, RELEASED, OURS_ONCE, RELEASED_ONCE)),
@@ -137,8 +140,6 @@ def figures(rows, seconds):
         *(dataclasses.replace(item, contestants=(*item.contestants, OURS_JSON))
           if item.scenario.name in (MANY_PARTITIONS, QUIET) else item
           for item in targets(rows, seconds)),
-        Item(Sustained(HALF_THE_LOAD, f"2,500 events a second, {near.title}", 2_500, seconds, 10,
-                       shape=near), (LOW_THRESHOLD, TUNED)),
         Item(_sustained(20_000, seconds, near), (*RELAYS, OURS_ONCE, RELEASED_ONCE)),
         Item(_sustained(1_000, seconds, Shape(20, 1_000)), RELAYS, 1),
         Item(Paired("paired-1k", "1,000 events a second, beside the last release", 1_000, seconds),
