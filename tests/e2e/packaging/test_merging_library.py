@@ -77,7 +77,7 @@ def test_it_has_every_feature_of_the_stock_library(folder):
 
 
 @pytest.mark.parametrize(
-    "name", ["hold", "one-batch", "limit", "slow-round", "purge", "all-brokers-down"]
+    "name", ["hold", "one-batch", "new-leader", "limit", "slow-round", "purge", "all-brokers-down"]
 )
 def test_rule(checks, name):
     output(checks, name)

@@ -28,6 +28,7 @@ static rd_kafka_queue_t* events;
 static atomic_int requests, failed_requests, in_flight, in_flight_max;
 static int produced[TOPICS][PARTITIONS], delivered[TOPICS][PARTITIONS], open_records;
 static unsigned seed = 1;
+static void (*debug_log)(const rd_kafka_t*, int, const char*, const char*);
 
 static int below(int limit) { return rand_r(&seed) % limit; }
 
@@ -134,6 +135,10 @@ static void start_producer(const char* codec, const char* timeout_ms) {
   set(conf, "produce.request.max.partitions", "10000");
   set(conf, "compression.codec", codec);
   set(conf, "socket.timeout.ms", timeout_ms);
+  if (debug_log) {
+    set(conf, "debug", "msg,topic");
+    rd_kafka_conf_set_log_cb(conf, debug_log);
+  }
   rd_kafka_conf_set_events(conf, RD_KAFKA_EVENT_DR | RD_KAFKA_EVENT_ERROR);
   rd_kafka_conf_interceptor_add_on_new(conf, "count", intercept, NULL);
   producer = rd_kafka_new(RD_KAFKA_PRODUCER, conf, NULL, 0);
@@ -202,6 +207,44 @@ static void one_batch(void) {
   }
   await_reports(0);
   CHECK(in_flight_max == 1);
+}
+
+static atomic_int has_moved, is_settling, may_settle;
+
+/* The broker's thread logs an error after the batch has left the count of those in flight, and
+ * before it is queued again. */
+static void stall_at_the_error(const rd_kafka_t* client, int level, const char* facility,
+                               const char* line) {
+  if (strstr(line, "/2: Topic a [0]: joining broker")) has_moved = 1;
+  if (!strstr(line, "encountered error")) return;
+  is_settling = 1;
+  while (!may_settle) usleep(1000);
+}
+
+/* A batch fails at the old leader, while the new leader's thread has the records that follow it. */
+static void new_leader(void) {
+  start_cluster(2);
+  rd_kafka_mock_partition_set_leader(cluster, topics[0], 0, 1);
+  debug_log = stall_at_the_error;
+  start_producer("none", "60000");
+  rd_kafka_mock_broker_push_request_error_rtts(cluster, 1, PRODUCE, 1,
+                                               RD_KAFKA_RESP_ERR_NOT_LEADER_FOR_PARTITION, WAIT_MS);
+  produce(0, 0, 10);
+  while (requests < 1) usleep(1000);
+  rd_kafka_mock_partition_set_leader(cluster, topics[0], 0, 2);
+  while (!has_moved) { /* A request to the old leader waits behind the batch. */
+    const rd_kafka_metadata_t* metadata;
+    if (!rd_kafka_metadata(producer, 0, NULL, &metadata, 200)) rd_kafka_metadata_destroy(metadata);
+  }
+  rd_kafka_mock_broker_set_down(cluster, 1);
+  while (!is_settling) usleep(1000);
+  produce(0, 0, 10);
+  usleep(1500000); /* An idle broker's thread looks at its partitions every second. */
+  CHECK(requests == 1);
+  may_settle = 1;
+  rd_kafka_mock_broker_set_up(cluster, 1);
+  await_reports(0);
+  check_stored();
 }
 
 static void produce_in_requests_of(int64_t bytes) {
@@ -304,7 +347,7 @@ int main(int argc, char** argv) {
   } checks[] = {{"hold", hold},       {"one-batch", one_batch},
                 {"limit", limit},     {"slow-round", slow_round},
                 {"faults", faults},   {"all-brokers-down", all_brokers_down},
-                {"purge", purge}};
+                {"purge", purge},     {"new-leader", new_leader}};
   size_t i = 0;
   CHECK(argc > 1);
   if (argc > 2) seed = (unsigned)atol(argv[2]);
