@@ -14,6 +14,7 @@ import time
 
 import pytest
 
+from support.cleanup import wait_until
 from support.proofs import say
 from support.proxies.kafka_errors import Error
 from support.proxies.kafka_proxy import Action, KafkaProxy
@@ -39,7 +40,6 @@ RELOGIN_MS = 2_000
 QUOTA_BYTES_PER_S = 30_000
 QUOTA_PARTITIONS = 100
 REQUEST_TIMEOUT_S = 15  # The relay's default.
-STATISTICS_INTERVAL_S = 5
 # (rows, bytes of each). One large row for each partition is over three timeouts' worth.
 BACKLOGS = ((1_000, 1_000), (QUOTA_PARTITIONS, 15_000))
 
@@ -221,6 +221,16 @@ def _under_a_quota(postgres, kafka, guarantee, name, stack):
     return r.start(timeout_s=PATIENCE_S)
 
 
+def _await_statistics(relay, since):
+    """The count of timeouts comes with the client's next statistics."""
+
+    def are_newer():
+        passed_s = time.monotonic() - since
+        return relay.metric("outbox_kafka_statistics_age_seconds") < passed_s
+
+    wait_until(are_newer, PATIENCE_S, "the client's statistics")
+
+
 def backlogs_under_a_quota(postgres, kafka):
     """Each relay has a quota of its own, and they wait side by side."""
     with contextlib.ExitStack() as stack:
@@ -232,9 +242,10 @@ def backlogs_under_a_quota(postgres, kafka):
             r.load.bulk(rows, bytes=size)
         for r, _rows, _size in cases:
             r.wait_confirmed(PATIENCE_S)
-        time.sleep(STATISTICS_INTERVAL_S + 1)  # The count of timeouts comes with the statistics.
+        confirmed_at = time.monotonic()
         late = []
         for r, rows, size in cases:
+            _await_statistics(r.relay, confirmed_at)
             requests = kafka.merged_requests(r)
             timeouts = sum(
                 value
