@@ -55,6 +55,11 @@ Fix grant_fix(const KafkaDoctorInput& in, const std::vector<std::string>& operat
   return {FixKind::shell, grant(in, operations, resource), note};
 }
 
+/// The literal text that every routed topic begins with.
+std::string topic_prefix(const RouteConfig& route) {
+  return route.replacement.substr(0, route.replacement.find_first_of("$\\"));
+}
+
 std::string on_topic(const TopicFacts& topic) { return "--topic " + shell_word(topic.name); }
 
 std::vector<std::string> writing(const TopicFacts& topic) {
@@ -206,7 +211,11 @@ std::string grant_all(const KafkaDoctorInput& in, const TopicFacts& topic) {
   if (topic.use == TopicUse::positions || in.pipeline.kafka.topics.create) {
     operations.emplace_back("Create");
   }
-  return grant(in, operations, on_topic(topic));
+  if (!topic.sample) return grant(in, operations, on_topic(topic));
+  // No event goes to the sample, which stands for the topics of all event types.
+  return grant(in, operations,
+               "--topic " + shell_word(topic_prefix(in.pipeline.route)) +
+                   " --resource-pattern-type prefixed");
 }
 
 void judge_missing(const KafkaDoctorInput& in, const TopicFacts& topic, Gathered& gathered) {
@@ -431,11 +440,6 @@ constexpr std::array kKafkaRows = {
 };
 
 constexpr char kSomeType[] = "outrider-doctor";
-
-/// The literal text that every routed topic begins with.
-std::string topic_prefix(const RouteConfig& route) {
-  return route.replacement.substr(0, route.replacement.find_first_of("$\\"));
-}
 
 KafkaQuestion kafka_question(const SinkQuestion& asked, ProducerSettings settings) {
   KafkaQuestion question;

@@ -29,7 +29,9 @@ constexpr const char* kTopicMissing =
 constexpr const char* kTopicName =
     "use a topic name of letters, digits, dot, underscore and hyphen that does not collide with "
     "another one by dot and underscore";
-constexpr const char* kTopicAcl = "grant the relay's Kafka user WRITE and DESCRIBE on the topic";
+constexpr const char* kTopicAcl =
+    "grant the relay's Kafka user WRITE and DESCRIBE on the topic, and CREATE if the relay is to "
+    "create it";
 constexpr const char* kClusterAcl = "grant the relay's Kafka user IDEMPOTENT_WRITE on the cluster";
 constexpr const char* kLogin =
     "check security.protocol, sasl.mechanism, sasl.username and sasl.password in kafka.properties";

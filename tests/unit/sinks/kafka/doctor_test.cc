@@ -77,6 +77,12 @@ const ClusterFault kClusterFaults[] = {
        in.kafka.topics[0].creation_asked = true;
        in.kafka.topics[0].creation = refusal_with("TOPIC_AUTHORIZATION_FAILED");
      }},
+    {62, Verdict::fail, FixKind::shell,
+     "--operation Create --topic outbox.event. --resource-pattern-type prefixed",
+     [](KafkaDoctorInput& in) {
+       in.kafka.topics[0] = {.name = "outbox.event.outrider-doctor", .sample = true};
+       in.kafka.topics[0].fault = refusal_with("TOPIC_AUTHORIZATION_FAILED");
+     }},
     {63, Verdict::fail, FixKind::shell,
      "kafka-acls.sh --bootstrap-server k:9092 --command-config admin.properties --add "
      "--allow-principal User:relay --operation Write --operation Describe --operation "
