@@ -15,8 +15,8 @@ namespace outrider {
 namespace {
 
 constexpr char kWithoutReceipts[] =
-    "Without receipts a row that the stream has missed is not found, and the clean-up infers from "
-    "positions and the catalog which rows were sent";
+    "Without receipts a row that the stream has missed is not found, and the clean-up deletes "
+    "nothing";
 
 constexpr char kNoRecovery[] =
     "a lost slot stops the relay in spite of delivery.on_missed_rows: send";
