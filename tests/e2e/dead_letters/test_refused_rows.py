@@ -53,6 +53,7 @@ def test_one_oversize_row_among_neighbours_of_its_key_leaves_alone(rig, victim_k
     arrive(r, [i for i in range(1, 2001) if i != 700])
     assert len(letters(r)) == 1
     assert r.relay.stop() == 0
+    assert "librdkafka: FATAL" not in r.relay.log_text()
 
 
 @GUARANTEES

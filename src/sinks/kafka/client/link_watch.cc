@@ -130,6 +130,11 @@ void LinkWatch::take_log_line(rd_kafka_event_t* event, MonoTime now) {
   if (name == "CONFWARN" && text_of(text).find("enable.gapless.guarantee") != std::string::npos) {
     return;
   }
+  // Any refused record ends the producer by design, and the relay's own message says what follows.
+  if (name == "FATAL" && text_of(text).find(rd_kafka_err2str(
+                             RD_KAFKA_RESP_ERR__GAPLESS_GUARANTEE)) != std::string::npos) {
+    return;
+  }
   if (const auto held_back = limiter_.pass(name, now)) {
     log_(to_log_level(level),
          "librdkafka: " + text_of(facility) + ": " + text_of(text) + suppressed(*held_back));
