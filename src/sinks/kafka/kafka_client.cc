@@ -346,6 +346,7 @@ void KafkaClient::take_log_line(rd_kafka_event_t* event, std::size_t producer) {
   if (!producer_->stall.take_log_line(event, now_.mono) && producer == 0) {
     link_.take_log_line(event, now_.mono);
   }
+  if (producer_->stall.take_repeated_hang_up()) queues().hung_up(now_.mono);
   shrink_if_timing_out();
   if (producer_->forbidden_topic.empty()) producer_->forbidden_topic = forbidden_topic_of(event);
   name_forbidden_topic();

@@ -7,7 +7,7 @@ import pytest
 from support.proxies.kafka_errors import Error
 from support.proxies.kafka_proxy import Action, KafkaProxy
 from support.rigs.field_faults import GUARANTEES
-from support.rigs.merging import Merges, MergingRig
+from support.rigs.merging import PATIENCE_S, Merges, MergingRig
 from support.rigs.timers import FIXTURE_TIMERS
 
 
@@ -23,10 +23,9 @@ def start(victim_postgres, victim_kafka, merges):
         proxy = stack.enter_context(KafkaProxy(victim_kafka.bootstrap_servers, merges))
         through = {"kafka": {"bootstrap_servers": proxy.bootstrap_servers}}
 
-        def make(*overs):
-            r = MergingRig(
-                victim_postgres, victim_kafka, FIXTURE_TIMERS, through, *overs, long_name=True
-            )
+        def make(*overs, **shape):
+            overs = (FIXTURE_TIMERS, through, *overs)
+            r = MergingRig(victim_postgres, victim_kafka, *overs, long_name=True, **shape)
             stack.callback(r.close)
             return r.start()
 
@@ -50,6 +49,28 @@ def test_a_merged_request_is_lost_and_then_an_answer(start, merges, delivery):
     faults = [Action(drop_response=True), Action(drop_request=True)]
     merges.fate = lambda part: faults.pop() if faults and part is part.whole.parts[0] else None
     r.write_until(lambda: not faults, "both faults")
+    r.audit()
+
+
+@GUARANTEES
+def test_requests_shrink_for_a_broker_that_closes_the_connection_on_large_ones(
+    start, merges, delivery
+):
+    """As it does above socket.request.max.bytes. Each partition's batch is below that limit."""
+    plain = {"kafka": {"properties": {"compression.codec": "none"}}}
+    r = start(delivery, plain, partitions=96, keys=10_000)
+    dropped = set()
+
+    def fate(part):
+        if len(part.whole.frame) <= 100_000:
+            return None
+        dropped.add(part.whole)
+        return Action(drop_request=True)
+
+    merges.fate = fate
+    r.load.bulk(8_000, bytes=1_000)
+    r.wait_confirmed(PATIENCE_S)
+    assert 0 < len(dropped) <= 20
     r.audit()
 
 

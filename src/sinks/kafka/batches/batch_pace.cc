@@ -37,6 +37,8 @@ constexpr std::chrono::minutes kTimeoutRemembered{5};
 /// batch forces a producer restart.
 constexpr std::chrono::seconds kTopicHoldFirst{30};
 constexpr std::chrono::seconds kTopicHoldMax{3'600};
+/// The limit of merged requests falls and rises as a topic's does, under a name that none can have.
+constexpr std::string_view kMergedRequests;
 
 }  // namespace
 
@@ -95,6 +97,10 @@ std::int64_t BatchPace::batch_bytes(std::string_view topic, std::int64_t under_w
   return std::min(share(under_way), limit == topic_limits_.end() ? INT64_MAX : limit->second.bytes);
 }
 
+std::int64_t BatchPace::merged_bytes(std::int64_t under_way) const {
+  return batch_bytes(kMergedRequests, under_way);
+}
+
 std::int64_t BatchPace::open_bytes_max() const { return kAllowancesInTimeout * allowance_; }
 
 void BatchPace::acknowledged(std::string_view topic, const Batch& batch, MonoTime now) {
@@ -120,6 +126,8 @@ void BatchPace::acknowledged(std::string_view topic, const Batch& batch, MonoTim
     timeouts_changed_at_ = now;
   }
   if (batch.full) raise_topic_limit(topic, batch, now);
+  const Batch merged{.bytes = static_cast<std::int64_t>(meanwhile), .sent_at = batch.sent_at};
+  raise_topic_limit(kMergedRequests, merged, now);
 }
 
 void BatchPace::timed_out(std::int64_t bytes, MonoTime now) {
@@ -134,6 +142,11 @@ void BatchPace::too_large(std::string_view topic, std::int64_t bytes, MonoTime n
   limit.hold = std::clamp(limit.hold * (limit.raised ? 2 : 1), kTopicHoldFirst, kTopicHoldMax);
   limit.changed_at = now;
   limit.raised = false;
+}
+
+// The floor keeps a connection that fails for another reason from ending merging for long.
+void BatchPace::hung_up(std::int64_t bytes, MonoTime now) {
+  too_large(kMergedRequests, std::max(bytes, kBatchBytes), now);
 }
 
 void BatchPace::raise_topic_limit(std::string_view topic, const Batch& batch, MonoTime now) {

@@ -96,8 +96,8 @@ class BatchPace {
     return !next_tick_ || due(queued) < *next_tick_;
   }
 
-  /// The bytes that each of `under_way` requests may have. It is never 0.
-  std::int64_t share(std::int64_t under_way) const;
+  /// The size limit of a merged request when `under_way` requests are in flight. It is never 0.
+  std::int64_t merged_bytes(std::int64_t under_way) const;
   /// The size limit of a batch when `under_way` batches are in flight. One record is always
   /// allowed.
   std::int64_t batch_bytes(std::string_view topic, std::int64_t under_way) const;
@@ -117,6 +117,8 @@ class BatchPace {
   void timed_out(std::int64_t bytes, MonoTime now);
   /// Halves the topic's batch size after the broker rejected a multi-record batch as too large.
   void too_large(std::string_view topic, std::int64_t bytes, MonoTime now);
+  /// Halves the size of merged requests after a broker closed the connection on one of `bytes`.
+  void hung_up(std::int64_t bytes, MonoTime now);
 
  private:
   /// The batch size limit of a topic that has rejected a batch as too large.
@@ -127,6 +129,7 @@ class BatchPace {
     bool raised = false;  ///< True if the batch size was raised since the last rejection.
   };
 
+  std::int64_t share(std::int64_t under_way) const;
   MonoTime with_nearest_read(MonoTime wanted) const;
   void raise_topic_limit(std::string_view topic, const Batch& batch, MonoTime now);
 

@@ -333,7 +333,13 @@ ErrorHandle PartitionQueues::send_held(const RequestMerging& merging,
 // A merged request gets the same share of the allowance as a batch that goes alone. Smaller batches
 // would not suffice, because each has at least one record, and there may be thousands.
 void PartitionQueues::limit_merged_requests() {
-  if (merging_) merging_->limit(pool_.client(0), pace_.share(requests_under_way_max()));
+  if (merging_) merging_->limit(pool_.client(0), pace_.merged_bytes(requests_under_way_max()));
+}
+
+void PartitionQueues::hung_up(MonoTime now) {
+  const std::int64_t allowed = pace_.merged_bytes(requests_under_way_max());
+  pace_.hung_up(std::min({allowed, in_flight_bytes_, batch_max_.bytes}), now);
+  limit_merged_requests();
 }
 
 std::int64_t PartitionQueues::requests_under_way_max() const {

@@ -74,6 +74,9 @@ class PartitionQueues {
   /// several records, the topic's batch size is halved.
   bool refused_for_size(const rd_kafka_message_t& message, MonoTime now);
 
+  /// Merges fewer batches into a request. The library merges a retry anew, so that is smaller too.
+  void hung_up(MonoTime now);
+
   /// Returns the timestamps in a failed record's batch, which its delivery report does not give.
   TimestampSpan timestamps_of(const rd_kafka_message_t& message) const;
 

@@ -96,7 +96,7 @@ void StallDiagnosis::watch(std::optional<BatchInFlight> oldest, MonoTime now) {
   if (oldest == batch_) return;
   batch_ = std::move(oldest);
   refusal_ = {};
-  timeouts_ = 0;
+  timeouts_ = hang_ups_ = 0;
   progressed_ = false;
   explained_at_ = now;
 }
@@ -138,6 +138,9 @@ void StallDiagnosis::take_produce_line(std::string_view text, MonoTime now) {
   // Count request timeouts. This also matches "Timed out in queue", which librdkafka logs for a
   // request that was only partly sent.
   if (text.find(rd_kafka_err2str(RD_KAFKA_RESP_ERR__TIMED_OUT)) != text.npos) ++timeouts_;
+  if (text.find(rd_kafka_err2str(RD_KAFKA_RESP_ERR__TRANSPORT)) != text.npos) {
+    has_hung_up_again_ = ++hang_ups_ > 1;
+  }
   for (const KafkaErrorRow& row : kafka_error_table()) {
     const std::string error = std::string("error: ") + rd_kafka_err2str(row.code) + " (";
     if (row.code > 0 && text.find(error) != text.npos) {
@@ -189,6 +192,14 @@ Error StallDiagnosis::reason(const BatchInFlight& batch, const rd_kafka_metadata
   }
   if (throttling_.holds(now)) {
     return stall_error(RD_KAFKA_RESP_ERR_THROTTLING_QUOTA_EXCEEDED, head + ": " + throttling_.text);
+  }
+  if (batch == batch_ && hang_ups_ > 1) {
+    Error error = silence(RD_KAFKA_RESP_ERR__TRANSPORT,
+                          head + ": " + view.leader + " keeps closing the connection", now);
+    error.hint =
+        "check that broker's log and the network to it; if its socket.request.max.bytes is below "
+        "the size of a batch, raise that, or lower batch.size in kafka.properties";
+    return error;
   }
   return silence(RD_KAFKA_RESP_ERR_REQUEST_TIMED_OUT,
                  head + ": " + view.leader + " sends no acknowledgement" + replicas, now);

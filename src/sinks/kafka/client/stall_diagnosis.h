@@ -11,6 +11,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "base/clock.h"
 #include "base/result.h"
@@ -61,6 +62,9 @@ class StallDiagnosis {
   /// Returns true if the stalled batch keeps timing out on connections that the broker accepted. A
   /// frozen broker would accept none, so the network must be too slow for a batch of this size.
   bool keeps_timing_out() const;
+  /// Returns true once for each further connection that is lost with the stalled batch on it. An
+  /// outage loses only one, but a broker closes each on which a request exceeds its limit.
+  bool take_repeated_hang_up() { return std::exchange(has_hung_up_again_, false); }
   /// Records that some batch was acknowledged, which allows the stalled batch more retries.
   void note_progress() { progressed_ = timeouts_ > 0; }
   /// The error for a broker that does not answer, with the last connection error if it is recent.
@@ -87,6 +91,8 @@ class StallDiagnosis {
   int timeouts_ = 0;  ///< How often the stalled batch's request has timed out.
   /// True if another batch was acknowledged after the stalled batch first timed out.
   bool progressed_ = false;
+  int hang_ups_ = 0;  ///< How often the stalled batch has lost its connection.
+  bool has_hung_up_again_ = false;
   Note throttling_;
   Note connection_;
 };

@@ -172,6 +172,18 @@ TEST_F(BatchPaceTest, ARefusedSizeIsHalvedForItsTopicAndProbedEverMoreRarely) {
   EXPECT_EQ(time_to_grow(), 120s);
 }
 
+TEST_F(BatchPaceTest, MergedRequestsShrinkAfterAHangUpAndGrowAgainLater) {
+  const MonoTime hung_up = now_;
+  pace_.hung_up(100'000, now_);
+  EXPECT_EQ(pace_.merged_bytes(1), 50'000);
+  EXPECT_EQ(pace_.batch_bytes("t", 1), BatchPace::kFirstAllowance);
+  while (now_ - hung_up < 60s && pace_.merged_bytes(1) == 50'000) carry(1'000'000);
+  EXPECT_GE(now_ - hung_up, 30s);
+  EXPECT_EQ(pace_.merged_bytes(1), 100'000);
+  pace_.hung_up(100, now_);
+  EXPECT_EQ(pace_.merged_bytes(1), BatchPace::kBatchBytes / 2);
+}
+
 TEST_F(BatchPaceTest, ABacklogWaitsLongerTheMorePartitionsItFills) {
   queued_.busy_partitions = 64;
   EXPECT_EQ(wait(50'000, true), 200ms);
