@@ -118,6 +118,8 @@ def test_the_librarys_own_tests_that_need_no_cluster(folder, tmp_path):
     output("cmake", "--build", tmp_path, env=variables)
     shutil.copy(folder / "lib/librdkafka.so.1", tmp_path / "src")
     (tmp_path / "tests/fixtures").symlink_to(folder / "source/tests/fixtures")
+    # The runner's switch for shared machines. Its limits on latency need a quiet one.
+    variables["CI"] = "true"
     # Test 0144, and a case of 0105 that -Q leaves out, script the answers to several batches of one
     # partition that are in flight together. Merging rules that out.
     for partitions, skipped, options in ((1, "", []), (10_000, "0144", ["-Q"])):
