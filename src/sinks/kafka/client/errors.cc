@@ -49,7 +49,7 @@ constexpr const char* kReplicas =
     "bring the partition's replicas back, or lower min.insync.replicas of the topic";
 constexpr const char* kRewind =
     "nothing to do: the relay reconnects and resends what was not acknowledged; duplicates are "
-    "possible";
+    "possible, except under exactly once";
 constexpr const char* kAskBrokers =
     "look for the cause in the log of the partition's leader; no event is lost, and the relay "
     "keeps trying";
