@@ -127,8 +127,6 @@ def sites(postgres, kafka):
             site.relay.config["log"] = {"level": "warn"}
             if name != "kafka":
                 del site.relay.config["http"]
-            if name == "single":  # A relay and its standby cannot share a socket.
-                del site.relay.config["control"]
             site.relay.write_config()
         yield made
 
