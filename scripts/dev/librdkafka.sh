@@ -35,12 +35,14 @@ compile_librdkafka() {
   fi
   # CMake's build lacks these two, and rd_atomic32_set() then returns the new value for the old one.
   # Each feature is required by name, since one whose headers are missing is left out in silence.
+  # Its functions for threads have the names of glibc's, so it must be bound to its own.
   build_source "$1" rdkafka -DCMAKE_C_COMPILER="$compiler" \
     -DCMAKE_CXX_COMPILER="${compiler%cc}++" \
     -DCMAKE_C_FLAGS_RELEASE="$optimised -DHAVE_ATOMICS_32_ATOMIC=1 -DHAVE_ATOMICS_64_ATOMIC=1 \
 -DLIBRDKAFKA_GIT_VERSION='\"${version%-*}+merge\"'" \
     -DWITH_{SSL,SASL,CURL,ZLIB,ZSTD,PLUGINS}=ON -DRDKAFKA_BUILD_{EXAMPLES,TESTS}=OFF \
-    -DCMAKE_SKIP_RPATH=ON -DCMAKE_SHARED_LINKER_FLAGS=-Wl,-z,relro,-z,now,-z,noexecstack || return
+    -DCMAKE_SKIP_RPATH=ON \
+    -DCMAKE_SHARED_LINKER_FLAGS=-Wl,-z,relro,-z,now,-z,noexecstack,-Bsymbolic-functions || return
   # shellcheck disable=SC2016  # The loader fills it in.
   cp "$1/build/src/librdkafka.so.1" "$1/lib/" &&
     in_conda patchelf --force-rpath --set-rpath '$ORIGIN' "$1/lib/librdkafka.so.1"

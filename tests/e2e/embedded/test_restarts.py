@@ -55,6 +55,7 @@ class Restarts:
         patience_s = PATIENCE_S * cleanup.TIME_SCALE
         assert select.select([self.process.stdout], [], [], patience_s)[0], f"{words} hangs"
         answer = self.process.stdout.readline().split()
+        assert answer, f"{words} has ended the process with {self.process.wait(PATIENCE_S)}"
         assert answer[:1] == ["ok"], f"{words} has failed; see the standard error"
         return answer[1:]
 

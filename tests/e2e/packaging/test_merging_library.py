@@ -76,6 +76,12 @@ def test_it_has_every_feature_of_the_stock_library(folder):
     assert ours >= stock >= {"sasl_scram", "sasl_oauthbearer", "sasl_gssapi", "oidc", "zstd"}
 
 
+def test_it_calls_its_own_thread_functions_wherever_it_stands_in_the_loaders_order(folder):
+    imported = output("objdump", "--dynamic-reloc", folder / "lib/librdkafka.so.1")
+    assert "pthread_create" in imported
+    assert re.findall(r" (?:thrd|mtx|cnd)_\w+", imported) == []
+
+
 @pytest.mark.parametrize(
     "name", ["hold", "one-batch", "new-leader", "limit", "slow-round", "purge", "all-brokers-down"]
 )
