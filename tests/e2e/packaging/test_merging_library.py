@@ -127,8 +127,9 @@ def test_the_librarys_own_tests_that_need_no_cluster(folder, tmp_path):
     # The runner's switch for shared machines. Its limits on latency need a quiet one.
     variables["CI"] = "true"
     # Test 0144, and a case of 0105 that -Q leaves out, script the answers to several batches of one
-    # partition that are in flight together. Merging rules that out.
-    for partitions, skipped, options in ((1, "", []), (10_000, "0144", ["-Q"])):
+    # partition that are in flight together. Merging rules that out. Test 0055 counts requests for
+    # metadata, and a timer adds one if it fires in the middle of a slow round.
+    for partitions, skipped, options in ((1, "0055", []), (10_000, "0144", ["-Q"])):
         command = ["./test-runner", "-p8", "-l", *options]
         (tmp_path / "tests/test.conf").write_text(f"produce.request.max.partitions={partitions}\n")
         variables["TESTS_SKIP"] = skipped
