@@ -135,6 +135,6 @@ def test_the_librarys_own_tests_that_need_no_cluster(folder, tmp_path):
         variables["TESTS_SKIP"] = skipped
         with loopback_only():
             report = output(*command, cwd=tmp_path / "tests", env=variables)
-        passed = re.findall(r"= Test (\w+) PASSED", report)
+        passed = re.findall(r" (\w+) +\| +PASSED", report)
         print(f"{len(passed)} tests passed with up to {partitions} partitions in a request")
         assert len(passed) > 50 and "0000_unittests" in passed
