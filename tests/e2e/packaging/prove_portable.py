@@ -292,9 +292,8 @@ def _deb_upgrades(release, root):
             new_version, new_files = _install(root, "tmp/new")
             _relay_events(postgres, kafka, relay, workload, "the old relay, during the upgrade")
             assert {path: path.read_bytes() for path in before} == before
-            gone = {
-                path for path in old_files - new_files if not path.startswith("/usr/share/doc/")
-            }
+            unpromised = ("/usr/share/doc/", "/usr/include/outrider/client/detail/")
+            gone = {path for path in old_files - new_files if not path.startswith(unpromised)}
             assert not gone, gone
             clean_root.run(str(root), "apt-get", "autoremove", "-qy")
             relay.start(program=program, timeout_s=TIMEOUT_S)
