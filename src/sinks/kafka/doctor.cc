@@ -62,6 +62,14 @@ std::string topic_prefix(const RouteConfig& route) {
 
 std::string on_topic(const TopicFacts& topic) { return "--topic " + shell_word(topic.name); }
 
+/// What an ACL for `topic` names. No event goes to the sample, which stands for the topics of all
+/// event types.
+std::string acl_resource(const KafkaDoctorInput& in, const TopicFacts& topic) {
+  if (!topic.sample) return on_topic(topic);
+  return "--topic " + shell_word(topic_prefix(in.pipeline.route)) +
+         " --resource-pattern-type prefixed";
+}
+
 std::vector<std::string> writing(const TopicFacts& topic) {
   if (topic.use == TopicUse::positions) return {"Read", "Write", "Describe", "DescribeConfigs"};
   return {"Write", "Describe", "DescribeConfigs"};
@@ -211,11 +219,7 @@ std::string grant_all(const KafkaDoctorInput& in, const TopicFacts& topic) {
   if (topic.use == TopicUse::positions || in.pipeline.kafka.topics.create) {
     operations.emplace_back("Create");
   }
-  if (!topic.sample) return grant(in, operations, on_topic(topic));
-  // No event goes to the sample, which stands for the topics of all event types.
-  return grant(in, operations,
-               "--topic " + shell_word(topic_prefix(in.pipeline.route)) +
-                   " --resource-pattern-type prefixed");
+  return grant(in, operations, acl_resource(in, topic));
 }
 
 void judge_missing(const KafkaDoctorInput& in, const TopicFacts& topic, Gathered& gathered) {
@@ -265,7 +269,7 @@ Outcome write_grants(const KafkaDoctorInput& in) {
     if (!topic.write) continue;
     const bool refused = is_refused(*topic.write);
     gathered.add(Verdict::fail, topic.write->message,
-                 refused ? grant(in, writing(topic), on_topic(topic)) : "",
+                 refused ? grant(in, writing(topic), acl_resource(in, topic)) : "",
                  refused ? "" : topic.write->hint);
   }
   if (asked == 0) return skipped("there is no topic to check (check 62)");
@@ -282,7 +286,7 @@ Outcome size_limits(const KafkaDoctorInput& in) {
     if (topic.settings_fault) {
       gathered.add(
           Verdict::warn, topic.settings_fault->message,
-          is_refused(*topic.settings_fault) ? grant(in, {"DescribeConfigs"}, on_topic(topic)) : "");
+          is_refused(*topic.settings_fault) ? grant(in, {"DescribeConfigs"}, acl_resource(in, topic)) : "");
       continue;
     }
     ++known;
@@ -366,7 +370,7 @@ Outcome position_topic(const KafkaDoctorInput& in) {
     gathered.add(Verdict::warn,
                  "whether " + quoted_topic(topic->name) + " is compacted is unknown" +
                      (topic->settings_fault ? ": " + topic->settings_fault->message : ""),
-                 refused ? grant(in, {"DescribeConfigs"}, on_topic(*topic)) : "");
+                 refused ? grant(in, {"DescribeConfigs"}, acl_resource(in, *topic)) : "");
   }
   if (topic->exists && topic->partitions > 1) {
     gathered.add(Verdict::warn,
@@ -391,7 +395,7 @@ Outcome position_grants(const KafkaDoctorInput& in) {
     if (!fault) continue;
     const bool refused = is_refused(*fault);
     gathered.add(Verdict::fail, fault->message,
-                 refused ? grant(in, writing(*topic), on_topic(*topic)) : "",
+                 refused ? grant(in, writing(*topic), acl_resource(in, *topic)) : "",
                  refused ? "" : fault->hint);
     if (refused) break;  // The command grants both.
   }

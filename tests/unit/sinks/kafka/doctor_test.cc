@@ -92,6 +92,11 @@ const ClusterFault kClusterFaults[] = {
        in.kafka_user = "User:relay";
        in.kafka.topics[0].write = refusal_with("TOPIC_AUTHORIZATION_FAILED");
      }},
+    {63, Verdict::fail, FixKind::shell, "--topic outbox.event. --resource-pattern-type prefixed",
+     [](KafkaDoctorInput& in) {
+       in.kafka.topics[0].sample = true;
+       in.kafka.topics[0].write = refusal_with("TOPIC_AUTHORIZATION_FAILED");
+     }},
     {64, Verdict::warn, FixKind::shell, "max.message.bytes=1000000",
      [](KafkaDoctorInput& in) { in.kafka.topics[0].message_bytes_max = 2000; }},
     {64, Verdict::warn, FixKind::shell, "--operation DescribeConfigs",
