@@ -223,6 +223,7 @@ static void stall_at_the_error(const rd_kafka_t* client, int level, const char* 
 
 /* A batch fails at the old leader, while the new leader's thread has the records that follow it. */
 static void new_leader(void) {
+  alarm(3 * WAIT_MS / 1000); /* Its waits have no deadline of their own. */
   start_cluster(2);
   rd_kafka_mock_partition_set_leader(cluster, topics[0], 0, 1);
   debug_log = stall_at_the_error;
