@@ -53,11 +53,12 @@ def test_a_merged_request_is_lost_and_then_an_answer(start, merges, delivery):
 
 
 @GUARANTEES
+@pytest.mark.parametrize("own", [{}, {"debug": "broker"}], ids=["bare", "own_debug_log"])
 def test_requests_shrink_for_a_broker_that_closes_the_connection_on_large_ones(
-    start, merges, delivery
+    start, merges, delivery, own
 ):
     """As it does above socket.request.max.bytes. Each partition's batch is below that limit."""
-    plain = {"kafka": {"properties": {"compression.codec": "none"}}}
+    plain = {"kafka": {"properties": {"compression.codec": "none", **own}}}
     r = start(delivery, plain, partitions=96, keys=10_000)
     dropped = set()
 

@@ -1,6 +1,7 @@
 """Readiness follows acknowledgements, and its words say what is the case."""
 
 import contextlib
+import json
 import subprocess
 
 import pytest
@@ -77,6 +78,21 @@ def test_one_stuck_partition_is_a_stall_although_the_other_flows(rig, proxy):
 
         assert not wait_status(r.relay, stalled_while_writing, "a stall")["ready"]
     r.relay.wait_ready()
+
+
+def test_a_broker_that_closes_the_connection_on_a_batch_is_named_with_its_limit(rig, proxy):
+    r = rig(over=through(proxy, **SOON)).start()
+
+    def hangs_up(request):
+        return Action(drop_request=request.api == "Produce" and request.topic == r.topic)
+
+    with scripted(proxy, hangs_up):
+        r.insert("waits")
+        found = wait_status(
+            r.relay, lambda now: "keeps closing the connection" in now["reason"], "the hang-ups"
+        )
+        assert not found["ready"] and "socket.request.max.bytes" in json.dumps(found)
+    r.expect(["waits"])
 
 
 def test_a_checkpoint_that_cannot_be_written_is_a_stall(rig, proxy):

@@ -73,9 +73,9 @@ PartitionView view_partition(const rd_kafka_metadata_t* metadata, const BatchInF
 }  // namespace
 
 std::optional<int> StallDiagnosis::configure(rd_kafka_conf_t* conf) {
-  if (!get_property(conf, "debug").empty() || !set_property(conf, "debug", "msg")) {
-    return std::nullopt;
-  }
+  const bool has_own_debug = !get_property(conf, "debug").empty();
+  // librdkafka adds a value of this property to those that are already set.
+  if (!set_property(conf, "debug", "msg") || has_own_debug) return std::nullopt;
   return static_cast<int>(get_number(conf, "log_level"));
 }
 

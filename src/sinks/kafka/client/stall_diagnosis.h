@@ -34,7 +34,7 @@ class StallDiagnosis {
   static constexpr std::chrono::seconds kOverdue{2};
 
   /// Enables librdkafka's debug log in `conf`; call before creating the client. Returns the normal
-  /// log level, or nullopt if the operator has enabled a debug log, which is then left alone.
+  /// log level, or nullopt if the operator has enabled a debug log, which then stays on.
   static std::optional<int> configure(rd_kafka_conf_t* conf);
   explicit StallDiagnosis(std::optional<int> log_level) : log_level_(log_level) {}
   /// Sets a producer's log level to debug during a stall, and back to normal otherwise. Call it for
