@@ -4,13 +4,14 @@ What is done stands in the state file at once, so a run that was ended goes on w
 contestant that cannot run, breaks or loses something says why and costs the others nothing.
 """
 
+import collections
 import contextlib
 import json
 import os
 import threading
 import time
 
-from bench import goals
+from bench import compilers, goals
 from bench.stage import Stage
 
 QUIET_LOAD = 0.7
@@ -18,6 +19,9 @@ PROGRESS_INTERVAL_S = 20
 # A guard that is missed gets so many more rounds, once. Among thirty guards, three pairs of runs
 # would often miss one by chance.
 CONFIRMING_ROUNDS = 2
+# A new kind of load makes the JVMs compile again, which on a slow machine takes a minute and
+# multiplies all latencies. So many runs of a scenario are repeated for that.
+COLD_RUNS_MAX = 8
 TIRED_AFTER = 2  # Failures of a contestant in a scenario; then it is left out there.
 
 
@@ -109,6 +113,7 @@ class Runner:
         self._outrider = outrider
         self._measured = measured
         self._able = {}
+        self._cold_runs = collections.Counter()
 
     def run(self, warm_up=()):
         """`warm_up` as plans.warm_up gives it."""
@@ -198,7 +203,7 @@ class Runner:
         began = time.monotonic()
         try:
             with progress(name):
-                run["figures"] = scenario.run(stage, self._contestants[name])
+                run["figures"], run["compiling"] = self._when_warm(stage, scenario, name)
             told = ", ".join(f"{figure} {value:,.1f}" if isinstance(value, float)
                              else f"{figure} {value}" for figure, value in run["figures"].items())
         except Exception as error:  # Whatever is wrong with one costs the others nothing.
@@ -206,3 +211,18 @@ class Runner:
             told = f"NO FIGURE: {error}"
         say(f"{number}/{rounds} {name} ({time.monotonic() - began:.0f} s): {told}")
         self._state.add(run)
+
+    def _when_warm(self, stage, scenario, name):
+        """A run's figures, and the share of a core that the JVMs' compilers took meanwhile."""
+        while True:
+            watch = compilers.Watch()
+            figures = scenario.run(stage, self._contestants[name])
+            share = watch.share()
+            if share < compilers.WARM_BELOW or not self._measured:
+                return figures, share
+            cold = f"the JVMs spent {share:.0%} of a core on compiling"
+            if self._cold_runs[scenario.name] == COLD_RUNS_MAX:
+                say(f"{name}: {cold}, but this run counts")
+                return figures, share
+            self._cold_runs[scenario.name] += 1
+            say(f"{name} runs again: {cold}")

@@ -12,9 +12,9 @@ import types
 import pytest
 
 from bench import __main__ as command
-from bench import builds, contestants, cores, docs, goals, plans, report, shape_report
+from bench import builds, compilers, contestants, cores, docs, goals, plans, report, shape_report
 from bench.contestants import BrokenContestant
-from bench.runner import Runner, State
+from bench.runner import COLD_RUNS_MAX, Runner, State
 from bench.stage import judged
 from support.downloads import released
 from support.paths import CHECKOUT
@@ -126,6 +126,16 @@ def test_a_failure_while_warming_up_counts_as_any_other(tmp_path, name, code):
     scenario = types.SimpleNamespace(name="warm-live", title="", run=fail)
     Runner(state, [], contestants.find(), None, None)._warm_one(None, scenario, name)
     assert command.show(state, []) == code
+
+
+@pytest.mark.parametrize("cold_runs, counted", [(0, 0), (2, 2), (99, COLD_RUNS_MAX)])
+def test_a_run_beside_a_compiling_jvm_is_repeated(tmp_path, monkeypatch, cold_runs, counted):
+    shares, numbers = iter([0.5] * cold_runs + [0.01]), iter(range(100))
+    monkeypatch.setattr(compilers.Watch, "share", lambda _watch: next(shares))
+    scenario = types.SimpleNamespace(name="live-1k", run=lambda _stage, _one: {"n": next(numbers)})
+    state = State(str(tmp_path / "quick.json"), {})
+    Runner(state, [], contestants.find(), None, None)._one(None, scenario, goals.OURS, 1, 1)
+    assert [one["figures"] for one in state.runs] == [{"n": counted}]
 
 
 def test_each_build_names_the_librdkafka_that_its_script_gives_it(tmp_path, monkeypatch):
