@@ -19,8 +19,8 @@ PROGRESS_INTERVAL_S = 20
 # A guard that is missed gets so many more rounds, once. Among thirty guards, three pairs of runs
 # would often miss one by chance.
 CONFIRMING_ROUNDS = 2
-# A new kind of load makes the JVMs compile again, which on a slow machine takes a minute and
-# multiplies all latencies. So many runs of a scenario are repeated for that.
+# A new kind of load makes the JVMs compile again, which on a slow machine goes on for minutes and
+# costs whoever comes first. So many runs of a scenario are repeated for that.
 COLD_RUNS_MAX = 8
 TIRED_AFTER = 2  # Failures of a contestant in a scenario; then it is left out there.
 
