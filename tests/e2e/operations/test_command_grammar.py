@@ -62,7 +62,7 @@ def test_a_mistake_gets_advice_that_fits(words, told):
 
 
 def test_all_commands_read_the_same_times_and_ids(rig):
-    r = rig()
+    r = rig(over={"dead_letters": {"on_poison": "dead_letter"}})
     old, new = with_dead_letters(r, "x" * 1_500_000, "y" * 1_500_000)
     then = ("2020-06-01 15:30:00+00", old["event_id"])
     r.sql("UPDATE outbox SET created_at = %s WHERE id = %s", then)

@@ -200,7 +200,7 @@ def test_a_dead_letter_that_was_delivered_is_no_longer_named(init_rig):
     r.write("2 " + "x" * 1_500_000, id=f"'{later}'")
     r.wait_confirmed(PATIENCE_S)
     expect_summary(r, cause=later)
-    assert run(r.relay, "status").stdout.splitlines()[4].endswith(f"-c '{r.relay.config_path}'")
+    expect_summary(r, remedy=re.escape(f"dead-letters retry --all -c '{r.relay.config_path}'"))
     allow_large_records(r)
     obeyed(r.relay, "reload")
     expect_summary(r, cause="^2 events")

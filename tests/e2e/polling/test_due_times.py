@@ -51,7 +51,7 @@ def succeeds(r, *words):
     ("ddl", "over", "order"),
     [
         (table(), {}, "abc"),
-        (table(BARE, "timestamp"), {}, "abc"),
+        (table(BARE, "timestamp"), {"source": {"polling": {"due_zone": "UTC"}}}, "abc"),
         (table(), {"outbox": {"tables": ["public.outbo*"]}}, "abc"),
         (table(), {"source": {"polling": {"ordering": "none"}}}, "cba"),
         (partitioned(), {}, "abc"),

@@ -153,7 +153,8 @@ def test_init_warns_before_a_history_is_sent_and_deleted(by_init):
 @pytest.mark.parametrize("name", ["cap", "sonuudigital-microservices", "eventuate-tram"])
 def test_the_advice_for_rows_older_than_a_slot_selects_the_waiting_ones(by_init, name):
     r = filled(by_init, SHAPES[name], mode="wal")
-    (condition,) = shlex.split(re.search(r"republish .* --where (.*)", r.init().stderr)[1])
+    asked = r.outrider("init", "--dsn", r.cluster.dsn(r.dbname))
+    (condition,) = shlex.split(re.search(r"republish .* --where (.*)", asked.stderr)[1])
     assert r.sql(
         f"SELECT count(*), bool_and({SHAPES[name].waits}) FROM outbox WHERE {condition}"
     ) == [(4, True)]

@@ -176,9 +176,11 @@ def test_the_commands_that_status_advises_end_the_fault(rig):
 
     def follow(beginning):
         remedy = obeyed(r.relay, "status")["pipelines"][0]["fault"]["remedy"]
-        found = re.search(rf"outrider ({beginning}[^,;]*)", remedy)
+        found = re.search(rf'"outrider (({beginning})[^"]*)"', remedy)
         assert found, remedy
-        return obeyed(r.relay, *shlex.split(found.group(1).removesuffix(")")))
+        *words, flag, path = shlex.split(found.group(1))
+        assert (flag, path) == ("-c", str(r.relay.config_path))
+        return obeyed(r.relay, *words)
 
     def fault():
         return obeyed(r.relay, "status")["pipelines"][0].get("fault")
@@ -190,7 +192,7 @@ def test_the_commands_that_status_advises_end_the_fault(rig):
     assert follow("dead-letters list")["reason"] == "too_large"
     r.pipeline["kafka"]["properties"] = {"message.max.bytes": "3000000"}
     r.relay.write_config()
-    follow("reload[)]|reload")
+    follow("reload")
     wait_until(lambda: (fault() or {}).get("state") == "dead_letters", 60, "the restart")
     follow("dead-letters retry")
     r.expect([1])

@@ -178,7 +178,8 @@ def test_lost_links_and_a_standby_within_the_snapshot(rig, guarantee):
 
 def _held_within(rig):
     """A relay that stands at a gate, with its progress stored and most rows still to come."""
-    r = rig(over=INITIAL)
+    # Rows of other topics pass the gate, as far as the relay reads ahead.
+    r = rig(over={**INITIAL, "limits": {"in_flight_records_max": 1_000}})
     gates = Gates(r)
     gates.put_among(10_000, {"gate": 1 / 4})
     r.start(wait_ready=False)
@@ -193,8 +194,10 @@ def test_a_restart_does_not_call_the_rows_of_a_finished_snapshot_unpublished(rig
     r.insert("2")
     r.wait_confirmed(60)
     assert r.relay.stop() == EXIT_OK
-    r.start().relay.wait_for_log("if it began with one, that snapshot is complete")
+    r.start().insert("3")
+    r.expect([1, 2, 3])
     assert "are not published" not in r.relay.log_text()
+    assert "no snapshot is taken" not in r.relay.log_text()
 
 
 def test_rows_deleted_before_they_came_are_reported(rig):
