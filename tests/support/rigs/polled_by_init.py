@@ -1,6 +1,5 @@
 """Polled tables that get nothing but what init gives, and relays with the role that init makes."""
 
-import copy
 import json
 import subprocess
 
@@ -36,7 +35,7 @@ class _ByInit:
     runs_init = True
 
     def __init__(self, cluster, broker, ddl=None, *, init=(), over=None, **options):
-        over = copy.deepcopy(merged(_BASE, over or {}))  # Tests change their pipeline in place.
+        over = merged(_BASE, over or {})
         super().__init__(cluster, broker, table=None, tell=True, over=over, **options)
         self.pipeline["source"]["dsn"] = cluster.dsn(self.dbname, user=ROLE)
         socket_in(self.relay)

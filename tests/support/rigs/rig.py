@@ -7,6 +7,7 @@ relay and drops slot and database (which are slow to remove once they are cold).
 
 import collections
 import contextlib
+import copy
 import itertools
 import os
 import re
@@ -44,9 +45,12 @@ CREATE TABLE {table} (
 
 
 def merged(base, over):
-    """over laid over base, key by key and level by level."""
-    result = dict(base)
-    for name, value in over.items():
+    """over laid over base, key by key and level by level.
+
+    The result shares nothing with either, because tests change their pipeline in place.
+    """
+    result = copy.deepcopy(base)
+    for name, value in copy.deepcopy(over).items():
         if isinstance(value, dict) and isinstance(result.get(name), dict):
             value = merged(result[name], value)
         result[name] = value

@@ -4,7 +4,6 @@ A gate is a row whose topic does not exist yet. The relay waits there until the 
 """
 
 from support.cleanup import wait_until
-from support.clients.consumer import Consumer
 from support.rigs.positions import committed, stored_position
 
 SNAPSHOT = {"source": {"snapshot": "initial"}}
@@ -54,15 +53,7 @@ class Gates:
         """Waits until the relay stands at the gate and has stored a progress of so many rows."""
         relay = self._rig.relay
         self._log_length = relay.wait_for_log(self.topic(gate), 60, after=self._log_length)
-        try:
-            wait_until(
-                lambda: self.stored().get("rows", 0) >= rows, 60, "the progress to be stored"
-            )
-        except TimeoutError as error:
-            # An open transaction of any relay hides the records behind it.
-            written = Consumer(self._rig.kafka.bootstrap_servers).read("outrider.positions")
-            error.add_note(f"stored: {self.stored()}\nlast written: {written[-3:]}")
-            raise
+        wait_until(lambda: self.stored().get("rows", 0) >= rows, 60, "the progress to be stored")
 
     def stored(self):
         """The stored progress; empty before the first."""
