@@ -91,7 +91,7 @@ def test_a_snapshot_that_is_asked_for_too_late_is_warned_of(starter, consumer):
     (line,) = [each for each in (done.stdout + done.stderr).splitlines() if "no snapshot" in each]
     assert "warn" in line.lower()
     starter.start()
-    republish(starter, re.search(r"outrider republish [\w -]*", line)[0] + " -c FILE")
+    republish(starter, re.search(r'outrider republish [^"\\]*', line)[0])
     assert set(values(consumer, starter.name, 4)) == {1, 2, 3}
 
 

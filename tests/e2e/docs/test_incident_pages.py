@@ -33,6 +33,8 @@ def retry_a_dead_letter(reader):
     (larger,) = blocks(DEAD_LETTERS, "Fixing the cause", "yaml")
     configure_kafka(reader.terminal, yaml.safe_load(larger)["kafka"])
     alter_topic = reader.excuse("Fixing the cause", "run below, by a user who may read the build")
+    # The page's example routes by aggregate, and the README's file by event type.
+    alter_topic = alter_topic.replace("outbox.event.order", reader.terminal.topic)
     run_kafka_configs(reader.terminal.ours(alter_topic))
     reader.run("Fixing the cause")
     reader.repeat("Retrying and discarding")

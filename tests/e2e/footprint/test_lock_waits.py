@@ -57,21 +57,21 @@ def test_a_new_slot_names_the_open_transaction(rig):
 
 
 @pytest.mark.parametrize(
-    "words",
+    ("words", "step"),
     [
-        ["init", "--role", "", "--apply", "--only", "outbox_notify"],
-        ["teardown", "--tables", "--yes"],
+        (["init", "--role", "", "--apply", "--only", "outbox_notify"], "wakes the relay"),
+        (["teardown", "--tables", "--yes"], "with all its rows ..."),
     ],
     ids=["init", "teardown"],
 )
-def test_writers_get_through_while_ddl_waits_for_a_long_transaction(rig, words):
+def test_writers_get_through_while_ddl_waits_for_a_long_transaction(rig, words, step):
     r = rig()
     waits = "SELECT 1 FROM pg_locks WHERE relation = 'outbox'::regclass AND NOT granted"
     with blocked(r, "INSERT INTO outbox DEFAULT VALUES", *words) as output:
         wait_until(lambda: r.sql(waits), 50, "the next attempt", 0.005)
         # The long transaction is still open, so this returns only if the command gives way.
         r.sql("SET LOCAL lock_timeout = '5s'; INSERT INTO outbox DEFAULT VALUES")
-    assert output().count("wakes the relay") == 1 and "failed" not in output()
+    assert output().count(step) == 1 and "failed" not in output()
 
 
 def test_readers_name_who_has_locked_the_outbox(rig):

@@ -99,7 +99,7 @@ def test_printing_needs_no_secret_and_is_for_one_database():
 
 
 def test_the_second_step_asks_about_events_that_came_before_it(team):
-    t = team()
+    t = team({"source": {"create_slot": False}})
     t.migrate(t.migration())
     t.write(1)
     told = t.run("init", "--apply", "--dsn", t.dsn(), code=78).stderr

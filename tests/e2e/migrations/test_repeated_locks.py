@@ -71,7 +71,7 @@ def test_what_init_prints_locks_nothing_the_second_time(team, setup):
 
 
 def test_the_migration_follows_a_teams_alter_table_beside_a_consumer_that_waits_for_it(team):
-    t = team()
+    t = team({"outbox": {"messages": {"prefixes": ["outrider"]}}})
     sql = t.migration("--with", EVERY_HELPER)
     t.migrate(sql + "CREATE TABLE mails (id text)")
     migrator, consumer = (t.cluster.connect(t.dbname, OWNER, autocommit=False) for _ in range(2))

@@ -49,7 +49,8 @@ def test_a_split_transaction_does_not_go_on_at_the_number_of_another_row(rig, la
 
 
 def test_a_dead_letter_is_not_taken_for_that_of_another_row_with_its_number(rig):
-    r = started(rig, {})
+    # Only in a full window does a missing topic hold up the rows behind it.
+    r = started(rig, {"limits": {"in_flight_records_max": 1}})
     r.sql("INSERT INTO second (event_type, payload) VALUES ('no topic', ''), ('never-made', '');"
           "INSERT INTO outbox (event_type, payload) VALUES ('no topic', ''), (%s, '')",
           (r.topic + "-late",))

@@ -47,7 +47,7 @@ class Tenants(Rig):
         socket_in(self.relay)
         for tenant in present:
             self.sql(TABLE.format(tenant))
-        self.init("--apply", *helpers)
+        self.told_by_init = self.init("--apply", *helpers)
 
     def outrider(self, *words):
         return subprocess.run(
@@ -190,7 +190,7 @@ def test_a_table_that_leaves_after_a_backlog_is_reported_only_if_rows_were_left(
 
 def test_the_migration_that_init_prints_is_all_that_a_tenant_needs(tenants):
     r = tenants()
-    printed = r.init("--apply").split("(in psql's syntax):\n")[1]
+    printed = r.told_by_init.split("(in psql's syntax):\n")[1]
     migration = "".join(re.findall(r"^    .*\n", printed.split("\n\n")[0] + "\n", re.MULTILINE))
     r.start()
     r.sql("CREATE SCHEMA tenant_a;" + migration.replace(':"schema"', "tenant_a"))

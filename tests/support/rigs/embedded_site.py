@@ -57,7 +57,7 @@ class EmbeddedSite(WebhookSite):
         """Prepares a further slot for the same table, and returns its pipeline."""
         file = Path(self.relay.directory, f"{name}.yaml")
         sets = [*sink, "route.replacement=${routedByValue}", "source.snapshot=never"]
-        self._run(
+        self.run_alone(
             *("init", "--apply", "--dsn", self.cluster.dsn(self.name), "--write-config", file),
             *("--slot", f"{self.name}_{name}", "--role", self.name),
             *(f"--set=pipelines.0.{each}" for each in sets),
