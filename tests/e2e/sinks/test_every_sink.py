@@ -292,7 +292,7 @@ def test_a_parked_key_is_released_while_its_events_keep_coming(broker):
 
 @full
 def test_a_row_that_is_too_large_goes_to_the_table_and_its_key_goes_on(broker):
-    r = start(broker.rig())
+    r = start(broker.rig(over={"dead_letters": {"on_poison": "dead_letter"}}))
     r.sql("INSERT INTO outbox (payload) VALUES ('1'), (repeat('x', 2000000)), ('2')")
     r.wait_confirmed()
     wait_letters(r, ["too_large"])
