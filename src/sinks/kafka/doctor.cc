@@ -284,9 +284,9 @@ Outcome size_limits(const KafkaDoctorInput& in) {
   for (const TopicFacts& topic : in.kafka.topics) {
     if (!topic.exists || topic.use == TopicUse::positions) continue;
     if (topic.settings_fault) {
-      gathered.add(
-          Verdict::warn, topic.settings_fault->message,
-          is_refused(*topic.settings_fault) ? grant(in, {"DescribeConfigs"}, acl_resource(in, topic)) : "");
+      const bool refused = is_refused(*topic.settings_fault);
+      gathered.add(Verdict::warn, topic.settings_fault->message,
+                   refused ? grant(in, {"DescribeConfigs"}, acl_resource(in, topic)) : "");
       continue;
     }
     ++known;
