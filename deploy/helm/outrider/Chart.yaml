@@ -3,6 +3,6 @@ name: outrider
 description: Relays committed rows of a PostgreSQL outbox table to a broker or a webhook
 type: application
 # The release number of the whole project: cmake/version.cmake reads it here.
-version: 0.6.0
-appVersion: "0.6.0"
+version: 0.7.0
+appVersion: "0.7.0"
 keywords: [outbox, postgresql, kafka, rabbitmq, sqs, nats, webhook, cdc]

@@ -6,7 +6,7 @@ resources:
   - namespace.yaml
   - ../base
 images:
-  - {name: outrider, newName: registry.example.com/outrider, newTag: "0.6.0"}
+  - {name: outrider, newName: registry.example.com/outrider, newTag: "0.7.0"}
 # A changed configuration has another name, so the pods are replaced.
 configMapGenerator:
   - name: outrider
