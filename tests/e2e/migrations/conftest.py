@@ -1,11 +1,11 @@
 """The fixtures of the tests of migrations."""
 
 import contextlib
-import copy
 
 import pytest
 
 from support.rigs.migrated import Team
+from support.rigs.rig import merged
 from support.servers.postgres_cluster import PostgresCluster
 
 
@@ -22,8 +22,7 @@ def team(bare_postgres, victim_kafka):
     with contextlib.ExitStack() as stack:
 
         def make(over=None, **options):
-            settings = copy.deepcopy(over or {})
-            settings.setdefault("source", {})["publication"] = "outrider"
+            settings = merged(over or {}, {"source": {"publication": "outrider"}})
             made = Team(bare_postgres, victim_kafka, settings, **options)
             return stack.enter_context(contextlib.closing(made))
 
