@@ -33,7 +33,7 @@ def parser():
     add = made.add_argument
     add("what", nargs="?", default="quick", choices=[*plans.PROFILES, "list", "report", "docs"],
         help="quick (default): the runs that enter a guard or a target; targets: the main"
-             " comparisons, a quarter of an hour; figures: all that the manual shows, over an hour;"
+             " comparisons, about half an hour; figures: all that the manual shows, over an hour;"
              " full: everything, for hours, and goes on where it was ended; list: scenarios and"
              " contestants; report: a session again; docs: writes those tables of the README and"
              " the manual that a session has measured")

@@ -8,16 +8,16 @@ from pathlib import Path
 WARM_BELOW = 0.05
 
 
-def _threads(name):
+def _java_threads():
     for process in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):
-            if (process / "comm").read_text() == f"{name}\n":
+            if (process / "comm").read_text() == "java\n":
                 yield from (process / "task").iterdir()
 
 
 def _compiler_seconds():
     seconds = {}
-    for thread in _threads("java"):
+    for thread in _java_threads():
         with contextlib.suppress(OSError):
             if (thread / "comm").read_text().startswith("C2 Compiler"):
                 seconds[thread] = int((thread / "schedstat").read_text().split()[0]) / 1e9
@@ -25,7 +25,10 @@ def _compiler_seconds():
 
 
 class Watch:
-    """Counts the JVMs that run from now until `share`, and so none whose start is measured."""
+    """Counts the JVMs that run from now until `share`, and so none whose start is measured.
+
+    Those of other programs count too, because their compilers take the same cores.
+    """
 
     def __init__(self):
         self._began = time.monotonic()

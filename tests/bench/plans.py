@@ -116,7 +116,7 @@ def _busy(name, server, rows, shape):
 
 
 def targets(rows, seconds):
-    """The main comparisons with Debezium and the last release, in a quarter of an hour."""
+    """The main comparisons with Debezium and the last release, in up to half an hour."""
     return [
         Item(_sustained(5_000, seconds, _NEAR, sudden=True), (*RELAYS, RELEASED)),
         Item(Live(MANY_PARTITIONS_ONCE, f"5,000 events a second exactly once, {_NEAR.title}", 5_000,
