@@ -126,8 +126,9 @@ class Faults:
             self.bad_payload()
         self.wait_for_errors("permission denied", 1)
         time.sleep(ALL_ATTEMPTS_S + 1)
-        blocked = "outrider_inbox_blocked_seconds"
-        self.bank.wait(lambda: any(self.bank.metric(blocked)), "the metrics to show the wait")
+        # Without its own tables the inbox has to wait. A handler's events are held in them.
+        gauge = "blocked_seconds" if "outrider." in grant else "broken_handlers"
+        self.bank.wait(lambda: any(self.bank.metric(f"outrider_inbox_{gauge}")), gauge)
         self.server.query(f"GRANT {grant} TO bank")
 
     def bad_payload(self):

@@ -330,7 +330,9 @@ def test_only_the_bad_rows_suffer(site, sink, guarantee, kind, policy):
         fault.repair()
     else:
         followers = [number for number in OF_BAD_KEY if number >= fault.rows[0]]
-        dead = followers if policy == "park_key" else list(fault.rows)
+        # Kafka parks a key only in its letter's topic, and the sound rows may have another.
+        parks_them = policy == "park_key" and (sink != "kafka" or not fault.event_type)
+        dead = followers if parks_them else list(fault.rows)
         rig.wait_confirmed(PATIENCE_S)
         assert letters(rig) == dead
         assert_arrived(site, set(ROWS) - set(dead), guarantee)
@@ -342,7 +344,7 @@ def test_only_the_bad_rows_suffer(site, sink, guarantee, kind, policy):
         # A broker, or the relay, may take a moment to learn of the repair.
         retry = ("dead-letters", "retry", "--all", *fault.retry_flags)
         wait_until(lambda: command(relay, *retry)[0] == 0, PATIENCE_S, "a complete retry", 0.5)
-        late = dead if policy == "dead_letter" else ()
+        late = () if parks_them else dead
 
     rig.wait_confirmed(PATIENCE_S)
     assert_arrived(site, ROWS, guarantee, late)
