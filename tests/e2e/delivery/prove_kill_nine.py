@@ -17,7 +17,7 @@ from support.rigs.relay import Relay, pipeline
 DUPLICATES_PER_KILL_MAX = 20
 NEAR_MS = 3_000
 RATE = 1_000
-# The short form runs beside other tests, which may hold up the broker for 200 ms at a kill.
+# The short form has too few kills to average out one at which the broker pauses for 200 ms.
 SHORT_RATE = 75
 
 
