@@ -1,7 +1,7 @@
 """Polling: a commit reaches the consumer within 50 ms (p99) at 500 events a second.
 
 A trigger notifies the relay. When the session that listens is killed, the relay connects again and
-misses nothing. An idle relay asks one cheap question every five seconds.
+misses nothing. An idle relay polls every five seconds, and makes no other check more often.
 """
 
 import re
@@ -19,6 +19,8 @@ from support.proofs import say, sleep_with_progress, stop_cleanly
 P99_MS = 50
 # Beside other tests the machine itself takes longer than that.
 SHORT_P99_MS = 2_000
+# The searches for rows that were deleted at once and for placeholders, and the connections' share.
+OTHER_CHECKS = ("pg_stat_get_tuples_deleted", "is_placeholder", "usable_connections")
 
 
 @pytest.mark.full
@@ -82,4 +84,6 @@ def _idle(r, seconds):
     say(f"idle for {seconds} s: {len(asked)} statements")
     snapshot_checks = sum("outrider.passed" in statement for statement in asked)
     assert snapshot_checks <= 1, "only one check for an old snapshot may follow the load"
-    assert 1 <= len(asked) - snapshot_checks <= seconds // 5 + 1, asked
+    checks = [sum(mark in statement for statement in asked) for mark in OTHER_CHECKS]
+    polls = len(asked) - snapshot_checks - sum(checks)
+    assert polls >= 1 and max(polls, *checks) <= seconds // 5 + 1, asked
