@@ -1,8 +1,9 @@
 """Each tenant that lacks a row after a migration has a gap, and no unsent row goes.
 
 A first run has harmless migrations only, and a second mixes in harmful ones. Without receipts a
-harmless one may open a possible gap only if the catalog cannot tell it from a harmful one. The
-clean-up has to empty every table that was not reported. SEED=N draws another run.
+harmless one may open a possible gap only if the catalog cannot tell it from a harmful one.
+prove_receipt_churn.py has the run with receipts, which the clean-up needs in order to delete the
+sent rows. SEED=N draws another run.
 """
 
 import contextlib
@@ -92,17 +93,16 @@ def _judge(rig, title, done, ambiguous):
     def reported():
         return rig.reported(GAP_POSSIBLE)
 
-    def is_settled():
+    def are_reported(names):
         assert rig.relay.running(), rig.relay.log_text()[-3000:]
-        others = set(rig.names) - reported()
-        return unsent.keys() <= reported() and not any(rig.left(name) for name in others)
+        return names <= reported()
 
-    wait_until(is_settled, 90, "each table to be reported or emptied", 0.5)
-    # The clean-up deletes a last row of each only after a check that has seen every migration.
-    for name in set(rig.names) - reported():
-        rig.write(name)
-    wait_until(is_settled, 90, "every doubt to be settled", 0.5)
-    excused = {name for name, kind in done if kind in ambiguous or kind in HARMFUL}
+    wait_until(lambda: are_reported(unsent.keys()), 90, "each table that lacks rows", 0.5)
+    # The check that reports this table has seen every migration before it.
+    rig.migrate("aside", "last", HARMFUL)
+    wait_until(lambda: are_reported({"last"}), 90, "every doubt to be settled", 0.5)
+    unsent = rig.unsent()
+    excused = {"last"} | {name for name, kind in done if kind in ambiguous or kind in HARMFUL}
     false_alarms = reported() - excused
     doubted = [name for name in rig.reports(GAP_POSSIBLE) if name not in unsent]
     deleted = {name for name, rows in unsent.items() if not rows <= rig.left(name)}
