@@ -42,7 +42,9 @@ def test_a_retry_passes_over_a_key_that_is_still_unroutable(sink_rig, rabbit):
     bind(rabbit, rig.topic, "k0")
     code, lines, errors = command(rig.relay, "dead-letters", "retry", "--all")
     assert [message.value for message in rabbit.take(rig.topic)] == [b"2", b"4", b"6"]
-    assert code != EXIT_OK and "k1" in errors + json.dumps(lines)
+    ((first,),) = rig.sql("SELECT id::text FROM outbox WHERE payload = '1'")
+    assert code != EXIT_OK and f'routing key of event "{first}"' in errors
+    assert "k1" not in errors + json.dumps(lines)
 
 
 @full
