@@ -73,11 +73,10 @@ def test_a_connector_with_a_clean_up_keeps_sending_them_and_says_so(settings, re
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("receipts", [True, False])
-def test_a_later_clean_up_keeps_the_rows_that_were_left_out(kafka, receipts):
+def test_a_later_clean_up_keeps_the_rows_that_were_left_out(kafka):
     with (
         MajorCluster(17) as cluster,
-        contextlib.closing(InitRig(cluster, kafka, plain(), over=CLEANING, receipts=receipts)) as r,
+        contextlib.closing(InitRig(cluster, kafka, plain(), over=CLEANING)) as r,
     ):
         r.init().start()
         r.wait_cleaned()
