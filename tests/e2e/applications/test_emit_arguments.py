@@ -93,5 +93,5 @@ def test_an_upgrade_changes_no_call_and_adds_those_with_json(starter, release):
     for function in FUNCTIONS:
         starter.as_app(f"SELECT {function}('e', 7, json_build_object())")
 
-    starter.command("teardown", *admin, "--tables", "--yes")
+    starter.command("teardown", *admin, "--tables", "--yes", "--accept-loss")
     assert starter.sql("SELECT FROM pg_proc WHERE proname = 'emit_message'") == []

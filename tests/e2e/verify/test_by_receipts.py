@@ -111,6 +111,7 @@ def test_a_receipt_of_a_bulk_insert_is_read_in_parts(hooked):
         f"INSERT INTO {s.tables[0]} (aggregate_type, aggregate_id, event_type, payload)"
         " SELECT 'a', 'k', 'made', '1' FROM generate_series(1, 250000)"
     )
+    s.configure({"source": {"snapshot": "never"}})
     s.install()
     assert "250000: written before the receipts" in s.run("verify", code=EXIT_INCOMPLETE).stdout
 
