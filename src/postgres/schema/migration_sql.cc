@@ -104,6 +104,18 @@ std::string role_exists_sql(const std::string& role) {
   return fmt::format("EXISTS (SELECT FROM pg_roles WHERE rolname = {})", quote_literal(role));
 }
 
+/// Whether a refusal means that an administrator has installed what the statement would upgrade.
+/// The second step may have made such a table in a schema that the migration's role owns.
+std::string may_be_left_sql(const InitStatement& statement) {
+  std::string condition = "installed_by_other";
+  if (!statement.installed.empty()) condition += " OR EXISTS (" + statement.installed + ")";
+  for (const NewTable& table : statement.tables) {
+    condition += fmt::format(" OR EXISTS ({} AND NOT pg_has_role(c.relowner, 'USAGE'))",
+                             relation_present(table.name.schema, table.name.table));
+  }
+  return condition;
+}
+
 std::string migration_step(const InitStatement& statement, const InitOptions& options) {
   const InitPart part = statement.part;
   std::string body = statement.sql + ";\n";
@@ -121,9 +133,7 @@ std::string migration_step(const InitStatement& statement, const InitOptions& op
   }
   // An unpublished table would hide its rows, so that refusal always fails the migration.
   if (part != InitPart::publication) {
-    const std::string exists =
-        statement.installed.empty() ? "" : " OR EXISTS (" + statement.installed + ")";
-    body = fmt::format(kLeaveIfRefused, body, "installed_by_other" + exists,
+    body = fmt::format(kLeaveIfRefused, body, may_be_left_sql(statement),
                        quote_literal(statement.purpose));
   }
   return fmt::format("\n-- {}\n{}", as_comment_text(statement.purpose), body);
