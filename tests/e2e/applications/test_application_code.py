@@ -86,8 +86,10 @@ def test_every_call_of_the_release_still_resolves_after_init_runs_again(starter,
     text = starter.file.read_text()
     sevens = call(TEXT_CALLS)
 
+    admin = ("--dsn", starter.cluster.dsn(starter.database))
+    roles = ("--role", starter.name, "--app-role", starter.app)
     for _again in range(2):
-        starter.init(*helpers)
+        starter.command("init", "--apply", *admin, *roles, *helpers)
     assert starter.file.read_text() == text
     sevens += call(TEXT_CALLS + INTEGER_CALLS)
     call([f"SELECT F('e', '{UUID}'::uuid, '{{}}')", "SELECT F('e', '007', '{}')"])

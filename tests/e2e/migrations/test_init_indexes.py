@@ -164,7 +164,7 @@ def status(*waiting, sent="done"):
         ("bigint", status("0", "-1", sent="2")),
         ("boolean", {"sent_column": "Mark"}),
         ("bigint", {"sent_column": "Mark"}),
-        ("timestamp(3)", {"due_column": "Mark"}),
+        ("timestamp(3)", {"due_column": "Mark", "due_zone": "UTC"}),
     ],
 )
 def test_init_knows_its_own_indexes_again_for_each_kind_of_mark(team, column, polling):
