@@ -60,8 +60,10 @@ constexpr char kMigrationSteps[] = R"(
 DECLARE
   former_tables CONSTANT oid[] := ARRAY(SELECT oid FROM pg_class WHERE relkind IN ('r', 'p'));
   -- What an administrator has installed is upgraded in the second step.
-  installed_by_other CONSTANT boolean := EXISTS (SELECT FROM pg_namespace
-    WHERE nspname = 'outrider' AND NOT pg_has_role(nspowner, 'USAGE'));
+  installed_by_other CONSTANT boolean := EXISTS (
+    SELECT FROM pg_namespace n LEFT JOIN pg_class ON relnamespace = n.oid
+    WHERE nspname = 'outrider'
+      AND NOT (pg_has_role(nspowner, 'USAGE') AND pg_has_role(relowner, 'USAGE')));
 BEGIN
 {}
 END
@@ -104,18 +106,6 @@ std::string role_exists_sql(const std::string& role) {
   return fmt::format("EXISTS (SELECT FROM pg_roles WHERE rolname = {})", quote_literal(role));
 }
 
-/// Whether a refusal means that an administrator has installed what the statement would upgrade.
-/// The second step may have made such a table in a schema that the migration's role owns.
-std::string may_be_left_sql(const InitStatement& statement) {
-  std::string condition = "installed_by_other";
-  if (!statement.installed.empty()) condition += " OR EXISTS (" + statement.installed + ")";
-  for (const NewTable& table : statement.tables) {
-    condition += fmt::format(" OR EXISTS ({} AND NOT pg_has_role(c.relowner, 'USAGE'))",
-                             relation_present(table.name.schema, table.name.table));
-  }
-  return condition;
-}
-
 std::string migration_step(const InitStatement& statement, const InitOptions& options) {
   const InitPart part = statement.part;
   std::string body = statement.sql + ";\n";
@@ -133,7 +123,9 @@ std::string migration_step(const InitStatement& statement, const InitOptions& op
   }
   // An unpublished table would hide its rows, so that refusal always fails the migration.
   if (part != InitPart::publication) {
-    body = fmt::format(kLeaveIfRefused, body, may_be_left_sql(statement),
+    const std::string exists =
+        statement.installed.empty() ? "" : " OR EXISTS (" + statement.installed + ")";
+    body = fmt::format(kLeaveIfRefused, body, "installed_by_other" + exists,
                        quote_literal(statement.purpose));
   }
   return fmt::format("\n-- {}\n{}", as_comment_text(statement.purpose), body);

@@ -134,7 +134,7 @@ def test_a_migration_upgrades_a_release(team, release, by_superuser):
     left = [line for line in t.notices.splitlines() if "left for outrider init --apply" in line]
     # In both cases the administrator made the table of discards, which has gained columns.
     assert any("outrider.discards" in line for line in left)
-    assert (len(left) > 1) == by_superuser, left
+    assert any("emit" in line for line in left) == by_superuser, left
     t.complete("--with", "emit")
     t.assert_delivers_with_receipts()
 
