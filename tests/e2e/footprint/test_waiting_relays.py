@@ -55,15 +55,12 @@ def held(kafka, major, activity, state):
         (18, "recovery", "frozen"),
     ],
 )
-def test_a_checkpoint_past_the_wal_limit(held, activity, state):
+def test_a_checkpoint_past_the_wal_limit(held, state):
     cluster, relays = held
     server_work.pass_wal_limit(cluster, cluster)
     assert_in_time(server_work.checkpoint(cluster), state)
     relays.release()
-    if activity == "snapshot":
-        relays.wait_reported_lost()
-    else:
-        relays.wait_delivered()
+    relays.wait_delivered()
 
 
 @cells(
