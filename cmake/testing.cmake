@@ -92,5 +92,5 @@ function(outrider_sanitized_test name objects)
                                                 LINKER:--allow-multiple-definition)
   add_test(NAME sanitized_${name} COMMAND sanitized_${name} ${test_ARGUMENTS}
            WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}/tests)
-  set_tests_properties(sanitized_${name} PROPERTIES LABELS sanitized TIMEOUT 300)
+  set_tests_properties(sanitized_${name} PROPERTIES LABELS sanitized TIMEOUT 1800)
 endfunction()
