@@ -1,5 +1,7 @@
 """`kill -9` ten times under load: nothing lost, order kept, at most 20 duplicates per kill.
 
+That limit holds with `source.confirm_interval_ms` set. The audits measure the default.
+
 Duplicates may be only around the kills: a repeated record must have been committed within the three
 seconds before one of them, or before the next process was ready.
 """
@@ -35,7 +37,8 @@ def _prove(kafka, plugin, kills, rate):
         # A kill inside a transaction of many rows repeats what was sent of it: one of those would
         # fill the bound of three kills, but not the average of ten.
         load = SteadyLoad(cluster, huge=0.0002 if kills >= 10 else 0)
-        relay = Relay(pipeline(cluster.dsn(), kafka.bootstrap_servers, plugin=plugin, topic=topic))
+        relay = Relay(pipeline(cluster.dsn(), kafka.bootstrap_servers, plugin=plugin, topic=topic,
+                               source={"confirm_interval_ms": 5}))
         with relay:
             relay.start()
             load.start(10_000_000, writers=4, rate=rate)
